@@ -39,7 +39,7 @@ It omits keys-* and devices-*, which build states of a million entries, and rele
 			o.Duration = 500 * time.Millisecond
 		}
 		o.Names = args
-		return lab.Bench(cmd.Context(), c.io(), o)
+		return lab.Bench(cmd.Context(), c.labIO(), o)
 	}
 	return cmd
 }

@@ -24,12 +24,12 @@ directory. The directory, the profile and the topology are named "boards" by def
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			given := cmd.Flags().Changed
 			if !slices.ContainsFunc([]string{"machines", "cluster", "user", "ssh-config", "program"}, given) {
-				return lab.Calibrate(c.io(), o)
+				return lab.Calibrate(c.labIO(), o)
 			}
 			if !given("name") {
 				o.Name = ""
 			}
-			return lab.CalibrateMachines(cmd.Context(), c.io(), o, machines)
+			return lab.CalibrateMachines(cmd.Context(), c.labIO(), o, machines)
 		},
 	}
 	f := cmd.Flags()

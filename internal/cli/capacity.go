@@ -27,9 +27,9 @@ window.`,
 		Args:    cobra.MaximumNArgs(1),
 	}
 	parse := addSimFlags(cmd, &o.Sim,
-		shorthand{"devices", "devices", "number of devices to check; the workload defaults to market"},
-		shorthand{"radios", "radios", "number of radios that the devices share (default: one per device, up to 2000)"},
-		shorthand{"portals", "portals", "number of portals (default: f+1)"})
+		shorthandFlag{"devices", "devices", "number of devices to check; the workload defaults to market"},
+		shorthandFlag{"radios", "radios", "number of radios that the devices share (default: one per device, up to 2000)"},
+		shorthandFlag{"portals", "portals", "number of portals (default: f+1)"})
 	f := cmd.Flags()
 	percentiles := []string{"p50", "p95", "p99"}
 	for _, p := range percentiles {
@@ -49,7 +49,7 @@ window.`,
 		if o.Percentile == "" {
 			o.Percentile, o.Limit = "p99", time.Second
 		}
-		return lab.Capacity(cmd.Context(), c.io(), o)
+		return lab.Capacity(cmd.Context(), c.labIO(), o)
 	}
 	return cmd
 }

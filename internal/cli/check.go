@@ -44,7 +44,7 @@ protocols. This measures how effective the search is. To list the bugs, run "edg
 		}
 		for _, name := range []string{"protocol", "workload", "first-seed", "seeds", "strategy", "option", "benign", "no-failpoints", "show"} {
 			if o.Scenario != "" && cmd.Flags().Changed(name) {
-				fmt.Fprintf(c.io().Err, "warning: --%s has no effect with --scenario; change the scenario instead\n", name)
+				fmt.Fprintf(c.labIO().Err, "warning: --%s has no effect with --scenario; change the scenario instead\n", name)
 			}
 		}
 		for _, name := range []string{"zoo", "strategy", "benign", "scenario"} {
@@ -52,7 +52,7 @@ protocols. This measures how effective the search is. To list the bugs, run "edg
 				return exit.Errorf(exit.Usage, "--twins enumerates its own schedules; omit --%s", name)
 			}
 		}
-		return lab.Check(cmd.Context(), c.io(), o)
+		return lab.Check(cmd.Context(), c.labIO(), o)
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.Protocol, "protocol", "pbft", "protocol name, a composition such as '[zlight, {backup: {over: pbft}}]', pag (gossip and membership), or federation (payments between ledgers)")

@@ -69,7 +69,7 @@ Built-in examples: ` + strings.Join(choose.Examples(), ", ") + ". For the file f
 		o.Sweep.Stop = new(chansync.SetOnce)
 		release := sweep.NotifyInterrupt(o.Sweep.Stop)
 		defer release()
-		return lab.Choose(cmd.Context(), c.io(), o)
+		return lab.Choose(cmd.Context(), c.labIO(), o)
 	}
 	return cmd
 }

@@ -47,7 +47,7 @@ SSH. DIR defaults to ` + defaultClusterDir + ".",
 	initCmd.RunE = func(_ *cobra.Command, args []string) error {
 		dir(args)
 		o.Set, o.AdoptPortals = initSet(), !initCmd.Flags().Changed("portals")
-		return lab.ClusterInit(c.io(), o)
+		return lab.ClusterInit(c.labIO(), o)
 	}
 	up := &cobra.Command{Use: "up [DIR]", Short: "start the replicas, creating the cluster if necessary", Args: cobra.MaximumNArgs(1)}
 	upSet := addCreationFlags(up)
@@ -56,11 +56,11 @@ SSH. DIR defaults to ` + defaultClusterDir + ".",
 		dir(args)
 		o.Wait = *upWait
 		o.Set, o.AdoptPortals = upSet(), !up.Flags().Changed("portals")
-		return lab.ClusterUp(cmd.Context(), c.io(), o)
+		return lab.ClusterUp(cmd.Context(), c.labIO(), o)
 	}
 	status := &cobra.Command{Use: "status [DIR]", Short: "show the state, memory use, view and height of each replica", Args: cobra.MaximumNArgs(1), RunE: func(cmd *cobra.Command, args []string) error {
 		dir(args)
-		return lab.ClusterStatus(cmd.Context(), c.io(), o)
+		return lab.ClusterStatus(cmd.Context(), c.labIO(), o)
 	}}
 	status.Flags().BoolVar(&o.Check, "check", false, "exit with code 4 unless a quorum of members is ready and none has diverged")
 	fault := &cobra.Command{
@@ -79,7 +79,7 @@ Network faults, which last until another fault command changes them:
 
 A path is '0->2', '0<->2', or one process (1, c0, g0) for all of its links. Either endpoint may be "all".`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return lab.ClusterFault(cmd.Context(), c.io(), defaultClusterDir, args)
+			return lab.ClusterFault(cmd.Context(), c.labIO(), defaultClusterDir, args)
 		},
 	}
 	down := &cobra.Command{Use: "down [DIR]", Short: "stop the local replicas and relays", Args: cobra.MaximumNArgs(1)}
@@ -89,7 +89,7 @@ A path is '0->2', '0<->2', or one process (1, c0, g0) for all of its links. Eith
 	down.RunE = func(cmd *cobra.Command, args []string) error {
 		dir(args)
 		o.Wait = *downWait
-		return lab.ClusterDown(cmd.Context(), c.io(), o)
+		return lab.ClusterDown(cmd.Context(), c.labIO(), o)
 	}
 	cmd.AddCommand(initCmd, up, clusterDeployCommand(c), status, clusterPredictCommand(c), clusterWatchCommand(c), fault, clusterCertCommand(c), clusterMemberCommand(c), clusterAdminCommand(c), clusterKeyCommand(c), clusterIdentityCommand(c), clusterDeviceCommand(c), clusterFollowerCommand(c), clusterUpgradeCommand(c), clusterBackupCommand(c), clusterRestoreCommand(c), down, clusterUninstallCommand(c))
 	return cmd

@@ -20,7 +20,7 @@ func clusterAdminCommand(c *common) *cobra.Command {
 		Long: `Run this on the machine that will keep the private key. If FILE exists, the command only prints its
 public key.`,
 		Example: "  edgebft cluster admin key mine.key",
-		RunE:    func(_ *cobra.Command, args []string) error { return lab.AdminKey(c.io(), args[0]) },
+		RunE:    func(_ *cobra.Command, args []string) error { return lab.AdminKey(c.labIO(), args[0]) },
 	}
 	list := &cobra.Command{
 		Use: "list [DIR]", Short: "list the administrators", Args: cobra.MaximumNArgs(1),
@@ -29,7 +29,7 @@ public key.`,
 			if err := parseDirArg(&o, args); err != nil {
 				return err
 			}
-			return lab.AdminList(c.io(), o.Dir)
+			return lab.AdminList(c.labIO(), o.Dir)
 		},
 	}
 	var keys []string
@@ -54,7 +54,7 @@ writes proposal.yaml; rerun it once that file is signed.`,
 					return exit.Errorf(exit.Usage, "--keys: %w", err)
 				}
 			}
-			return lab.AdminChange(cmd.Context(), c.io(), o, parsed, approvals)
+			return lab.AdminChange(cmd.Context(), c.labIO(), o, parsed, approvals)
 		},
 	}
 	set.Flags().StringSliceVar(&keys, "keys", nil, "public keys of the complete new set of administrators")
@@ -70,7 +70,7 @@ change.`,
 			if _, err := deviceadmin.ReadProposal(args[0]); err == nil {
 				return exit.Errorf(exit.Usage, "%s proposes a change of devices; use edgebft cluster device approve", args[0])
 			}
-			return lab.AdminApprove(c.io(), args[0], privateKeyFile)
+			return lab.AdminApprove(c.labIO(), args[0], privateKeyFile)
 		},
 	}
 	approve.Flags().StringVar(&privateKeyFile, "key", "", "private key file of the approving administrator")

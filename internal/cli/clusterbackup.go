@@ -36,7 +36,7 @@ It has no other private keys: to rebuild the same cluster, also keep ca.key and 
 			if o.Dir, o.File = defaultClusterDir, args[len(args)-1]; len(args) > 1 {
 				o.Dir = args[0]
 			}
-			return lab.ClusterBackup(cmd.Context(), c.io(), o)
+			return lab.ClusterBackup(cmd.Context(), c.labIO(), o)
 		},
 	}
 	cmd.Flags().StringVar(&o.Offline, "offline", "", "read the state from this directory of a stopped replica, which has node.yaml, seed and data")
@@ -47,7 +47,7 @@ It has no other private keys: to rebuild the same cluster, also keep ca.key and 
 		Use: "verify FILE", Short: "verify a backup against its certificate", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			v.File = args[0]
-			return lab.BackupVerify(c.io(), v)
+			return lab.BackupVerify(c.labIO(), v)
 		},
 	}
 	addBackupTrustFlags(verify, &v)
@@ -64,7 +64,7 @@ certificates, and a marketplace gets a new chain id, so signatures made for the 
 		Example: "  edgebft cluster restore edge-2027-01-31.backup edge2 --hosts 192.168.1.21,192.168.1.22,192.168.1.23,192.168.1.24",
 		RunE: func(_ *cobra.Command, args []string) error {
 			o.File, o.Dir = args[0], args[1]
-			return lab.ClusterRestore(c.io(), o)
+			return lab.ClusterRestore(c.labIO(), o)
 		},
 	}
 	addBackupTrustFlags(cmd, &o.BackupOptions)

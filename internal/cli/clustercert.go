@@ -24,7 +24,7 @@ processes reload their certificates within a minute. Requires the CA's private k
 		Example: "  edgebft cluster cert renew edge --check",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir(args)
-			return lab.CertRenew(cmd.Context(), c.io(), o)
+			return lab.CertRenew(cmd.Context(), c.labIO(), o)
 		},
 	}
 	renew.Flags().BoolVar(&o.All, "all", false, "also renew certificates that are not due")
@@ -39,7 +39,7 @@ processes reload their certificates within a minute. Requires the CA's private k
 A step is rejected until every reachable process has applied the previous step.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir(args)
-			return lab.CertAuthority(cmd.Context(), c.io(), o)
+			return lab.CertAuthority(cmd.Context(), c.labIO(), o)
 		},
 	}
 	authority.Flags().BoolVar(&o.Retire, "retire", false, "trust only the newest CA")

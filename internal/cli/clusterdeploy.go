@@ -26,7 +26,7 @@ The command is idempotent: rerun it after a change or an error. Replicas restart
 			if len(args) > 0 {
 				o.Dir = args[0]
 			}
-			return lab.ClusterDeploy(cmd.Context(), c.io(), o)
+			return lab.ClusterDeploy(cmd.Context(), c.labIO(), o)
 		},
 	}
 	f := cmd.Flags()
@@ -55,7 +55,7 @@ the portal's device descriptions and broker key.`,
 			if cmd.Flags().Changed("hosts") && len(o.Hosts) == 0 { // typically an unset shell variable
 				return exit.Errorf(exit.Usage, "--hosts is empty; omit it to uninstall the whole cluster")
 			}
-			return lab.ClusterUninstall(cmd.Context(), c.io(), append(args, defaultClusterDir)[0], o)
+			return lab.ClusterUninstall(cmd.Context(), c.labIO(), append(args, defaultClusterDir)[0], o)
 		},
 	}
 	f := cmd.Flags()

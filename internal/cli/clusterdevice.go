@@ -30,10 +30,10 @@ only prints its public key; the file may then also be a public key. FILE - reads
 			if err != nil {
 				return exit.Wrap(exit.Usage, err)
 			}
-			if generated && !c.io().Quiet {
+			if generated && !c.labIO().Quiet {
 				fmt.Fprintf(c.err, "generated a private key in %s\n", args[0])
 			}
-			return c.printResult(fields{"key": hex.EncodeToString(key), "generated": generated}, "%x\n", key)
+			return c.printResult(jsonFields{"key": hex.EncodeToString(key), "generated": generated}, "%x\n", key)
 		},
 	}
 	list := &cobra.Command{
@@ -77,7 +77,7 @@ func (c *common) printDevices(a *deviceadmin.Admin) error {
 		fmt.Fprintf(&lines, "%s  %-8s  %s\n", d.Key, state, d.Name)
 	}
 	id, devices := fmt.Sprint(a.Authority.Cluster), append([]*deviceadmin.Device{}, a.Roster.Devices...)
-	return c.printResult(fields{"cluster": id, "devices": devices}, "cluster %s\n%s", id, &lines)
+	return c.printResult(jsonFields{"cluster": id, "devices": devices}, "cluster %s\n%s", id, &lines)
 }
 
 func deviceChangeCommand(c *common, enrol bool, cmd *cobra.Command) *cobra.Command {
@@ -116,7 +116,7 @@ func deviceChangeCommand(c *common, enrol bool, cmd *cobra.Command) *cobra.Comma
 				return err
 			}
 			id, unchanged := fmt.Sprint(a.Authority.Cluster), len(entries)-changed
-			return c.printResult(fields{"cluster": id, verb: changed, "unchanged": unchanged, "dry_run": dryRun},
+			return c.printResult(jsonFields{"cluster": id, verb: changed, "unchanged": unchanged, "dry_run": dryRun},
 				"cluster %s: %d %s, %d unchanged\n", id, changed, outcome, unchanged)
 		})
 	}
@@ -161,7 +161,7 @@ func deviceApproveCommand(c *common) *cobra.Command {
 		}
 		id, next := fmt.Sprint(p.Cluster), "the proposal has enough approvals: copy it back to "+deviceadmin.ProposalFile+
 			" in the cluster directory and rerun the command that created it"
-		return c.printResult(fields{"cluster": id, "devices": p.Devices, "approved_by": p.Signers(), "lacks": p.Missing()},
+		return c.printResult(jsonFields{"cluster": id, "devices": p.Devices, "approved_by": p.Signers(), "lacks": p.Missing()},
 			"cluster %s:\n%s%s\n", id, &lines, cmp.Or(p.Missing(), next))
 	}
 	return cmd

@@ -26,7 +26,7 @@ blocks through PAG. Leaves only dial relays, so they work behind NAT. See docs/o
 	}
 	evidence := list.Flags().String("evidence", "", "directory in which to save the proofs against convicted relays")
 	list.RunE = func(cmd *cobra.Command, args []string) error {
-		return lab.FollowerList(cmd.Context(), c.io(), append(args, defaultClusterDir)[0], *evidence)
+		return lab.FollowerList(cmd.Context(), c.labIO(), append(args, defaultClusterDir)[0], *evidence)
 	}
 	cmd.AddCommand(list, followerAddCommand(c), followerRemoveCommand(c))
 	return cmd
@@ -58,7 +58,7 @@ The command is idempotent. An existing follower keeps its key; to replace the ke
 					return exit.Errorf(exit.Usage, "--%s must be positive", name)
 				}
 			}
-			return lab.FollowerAdd(cmd.Context(), c.io(), o)
+			return lab.FollowerAdd(cmd.Context(), c.labIO(), o)
 		},
 	}
 	f := cmd.Flags()
@@ -95,7 +95,7 @@ If "follower add" enabled certified blocks, removing the last relay disables the
 			if err := parseFollowerArgs(&o, args); err != nil {
 				return err
 			}
-			return lab.FollowerRemove(cmd.Context(), c.io(), o)
+			return lab.FollowerRemove(cmd.Context(), c.labIO(), o)
 		},
 	}
 	cmd.Flags().BoolVar(&o.Force, "force", false, "remove the last relay despite leaves, and try without a visible quorum")

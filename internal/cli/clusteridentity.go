@@ -14,7 +14,7 @@ func clusterIdentityCommand(c *common) *cobra.Command {
 	list := &cobra.Command{
 		Use: "list [DIR]", Short: "list the identities", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return lab.IdentityList(cmd.Context(), c.io(), append(args, defaultClusterDir)[0])
+			return lab.IdentityList(cmd.Context(), c.labIO(), append(args, defaultClusterDir)[0])
 		},
 	}
 	add := &cobra.Command{
@@ -36,7 +36,7 @@ For a revoked identity, the command fetches the cluster's state, as a backup doe
 			if len(args) > 1 {
 				o.Dir = args[0]
 			}
-			return lab.IdentityChange(cmd.Context(), c.io(), o, args[len(args)-1], x == revoke)
+			return lab.IdentityChange(cmd.Context(), c.labIO(), o, args[len(args)-1], x == revoke)
 		}
 		addDryRunFlag(x.Flags(), &o.DryRun)
 		x.Flags().BoolVar(&o.Force, "force", false, "try even if no quorum answers on its status ports")

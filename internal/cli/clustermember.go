@@ -55,7 +55,7 @@ remote replica, the private key is generated on its host over SSH.`,
 			if err := parseMemberArgs(&o, args); err != nil {
 				return err
 			}
-			return lab.KeyRotate(cmd.Context(), c.io(), o)
+			return lab.KeyRotate(cmd.Context(), c.labIO(), o)
 		},
 	}
 	rotate.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up with its new key")
@@ -81,7 +81,7 @@ With --set, the command only changes options of the protocol, in one reconfigura
 			if err := parseDirArg(&o, args); err != nil {
 				return err
 			}
-			return lab.Upgrade(cmd.Context(), c.io(), o)
+			return lab.Upgrade(cmd.Context(), c.labIO(), o)
 		},
 	}
 	cmd.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up")
@@ -101,7 +101,7 @@ func clusterMemberCommand(c *common) *cobra.Command {
 			if err := parseDirArg(&o, args); err != nil {
 				return err
 			}
-			return lab.MemberList(c.io(), o)
+			return lab.MemberList(c.labIO(), o)
 		},
 	}
 	add := &cobra.Command{
@@ -120,7 +120,7 @@ to resume.`,
 			if o.Count == 0 && len(o.Hosts) == 0 {
 				o.Count = 1
 			}
-			return lab.MemberChange(cmd.Context(), c.io(), o)
+			return lab.MemberChange(cmd.Context(), c.labIO(), o)
 		},
 	}
 	remove := &cobra.Command{
@@ -135,7 +135,7 @@ rejoin. Naming a replica that is still waiting to join cancels its addition.`,
 			if len(o.Remove) == 0 {
 				return errNoReplica
 			}
-			return lab.MemberChange(cmd.Context(), c.io(), o)
+			return lab.MemberChange(cmd.Context(), c.labIO(), o)
 		},
 	}
 	replace := &cobra.Command{
@@ -158,7 +158,7 @@ and port, and the machine's portal, gateway and follower. It refuses a machine t
 				return exit.Errorf(exit.Usage, "--hosts lists %d hosts for %d members; give at most one per replaced member",
 					len(o.Hosts), len(o.Remove))
 			}
-			return lab.MemberChange(cmd.Context(), c.io(), o)
+			return lab.MemberChange(cmd.Context(), c.labIO(), o)
 		},
 	}
 	admin := &cobra.Command{
@@ -169,7 +169,7 @@ one. Restart portals and load generators too before you change the membership.`,
 			if err := parseDirArg(&o, args); err != nil {
 				return err
 			}
-			return lab.MemberAdmin(cmd.Context(), c.io(), o)
+			return lab.MemberAdmin(cmd.Context(), c.labIO(), o)
 		},
 	}
 	add.Flags().IntVar(&o.Count, "count", 0, "number of new members on this machine (default: 1 without --hosts)")
@@ -203,7 +203,7 @@ their keys and data. The command also works while all of them are stopped.`,
 			if err := parseMemberArgs(&o, args); err != nil {
 				return err
 			}
-			return lab.MemberMove(cmd.Context(), c.io(), o)
+			return lab.MemberMove(cmd.Context(), c.labIO(), o)
 		},
 	}
 	cmd.Flags().Var(newAddressesFlag(&o.Hosts), "hosts", "new hosts, as host or host:port (default port: the current one)")

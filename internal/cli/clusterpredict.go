@@ -28,7 +28,7 @@ disturbed the measurement. The load stays in the ledger, so a cluster with a gen
 	markShorthand(f, "costs", "costs")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		o.Dir = append(args, defaultClusterDir)[0]
-		return lab.ClusterPredict(cmd.Context(), c.io(), o)
+		return lab.ClusterPredict(cmd.Context(), c.labIO(), o)
 	}
 	return cmd
 }

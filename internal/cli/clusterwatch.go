@@ -27,7 +27,7 @@ space and warnings. With --json, prints one object per line.`,
 			o.Redraw = isInteractive(os.Stdout)
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
-			return lab.ClusterWatch(ctx, c.io(), o)
+			return lab.ClusterWatch(ctx, c.labIO(), o)
 		},
 	}
 	cmd.Flags().DurationVar(&o.Interval, "interval", time.Second, "polling interval")

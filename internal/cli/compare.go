@@ -20,7 +20,7 @@ all other keys. A ~ marks a difference that is not significant. Each side needs 
 		Example: "  edgebft compare results/scalability results/patched\n  edgebft compare --manifest results/scalability/cells/3f9c0a12b4de results/patched/cells/05f1b6c2a9d4",
 		RunE: func(_ *cobra.Command, args []string) error {
 			o.A, o.B = args[0], args[1]
-			return lab.Compare(c.io(), o)
+			return lab.Compare(c.labIO(), o)
 		},
 	}
 	f := cmd.Flags()

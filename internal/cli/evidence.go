@@ -16,7 +16,7 @@ func evidenceCommand(c *common) *cobra.Command {
 public data is needed: the nodes' keys, and each epoch's members and seed. Get this data from a trusted source,
 because forged keys can prove any verdict.`,
 		Example: "  edgebft evidence results/pag/cells/3f9c0a12b4de/gossip\n  edgebft evidence --group gossip/group.yaml gossip/2-unbalanced-3.verdict",
-		RunE:    func(_ *cobra.Command, args []string) error { return lab.Evidence(c.io(), args, group) },
+		RunE:    func(_ *cobra.Command, args []string) error { return lab.Evidence(c.labIO(), args, group) },
 	}
 	cmd.Flags().StringVar(&group, "group", "", "file with the nodes' public data (default: group.yaml in each verdict's directory)")
 	return cmd

@@ -14,7 +14,7 @@ import (
 
 // checkFlagMistakes detects common mistakes in flag values. It rejects an empty --cluster (usually an unset shell
 // variable), because that would select another mode. It also rejects a flag that has consumed the next flag as its
-// value. It warns if --genesis is empty, or if a host name was probably meant as a file name.
+// value. It warns if --genesis is empty, or if a host name is also the name of a file, which the user probably meant.
 func checkFlagMistakes(flags *pflag.FlagSet, stderr io.Writer) (err error) {
 	flags.Visit(func(f *pflag.Flag) {
 		value := f.Value.String()

@@ -16,7 +16,7 @@ func TestMistypedFlagValuesNameTheAcceptedForm(t *testing.T) {
 		"--resolution 720p": "whole number",
 		"--quorum 300":      "out of range",
 		"--uptime 99%":      "without a unit",
-		"--method vote":     methodChoices,
+		"--method vote":     mechanismChoices,
 		"--portal http://north.example,south:8080": `"south:8080" is not a valid portal URL`,
 	} {
 		root := rootCommand(&common{out: io.Discard, err: io.Discard})

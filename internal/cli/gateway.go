@@ -59,7 +59,7 @@ for /v1/invoke a token.`,
 		o.Identity, o.Own = append(args, identity)[0], (*registry.Own)(c.extensions)
 		o.Logger = slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: level}))
 		o.OnReady = func(url string) {
-			_ = c.printResult(fields{"url": url}, "listening on %s\n", url)
+			_ = c.printResult(jsonFields{"url": url}, "listening on %s\n", url)
 			notifySystemd()
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)

@@ -25,10 +25,10 @@ func (c *common) shortenHelp(group *cobra.Command, main ...string) {
 }
 
 // wantsShortOutput reports whether help and lists show only their main entries.
-func (c *common) wantsShortOutput() bool { return c.stdoutIsTerminal && !c.all && !c.json }
+func (c *common) wantsShortOutput() bool { return c.stdoutIsTerminal && !c.showAll && !c.json }
 
 func (c *common) addAllFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&c.all, "all", false, "on a terminal, show all entries instead of the main ones")
+	cmd.Flags().BoolVar(&c.showAll, "all", false, "on a terminal, show all entries instead of the main ones")
 }
 
 func writeShortHelp(w io.Writer, group *cobra.Command, main []string) {

@@ -37,11 +37,11 @@ are the protocol steps at which a fault can be injected, and "mistakes" are prot
 				name = args[1]
 			}
 			if !cmd.Flags().Changed("sites") {
-				return lab.List(c.io(), args[0], name)
+				return lab.List(c.labIO(), args[0], name)
 			} else if args[0] != "topologies" || name == "" {
 				return exit.Errorf(exit.Usage, "--sites needs a topology: edgebft list topologies pings.csv --sites A,B")
 			}
-			return lab.ListTopology(c.io(), name, "sites="+sites)
+			return lab.ListTopology(c.labIO(), name, "sites="+sites)
 		},
 	}
 	cmd.Flags().StringVar(&sites, "sites", "", sitesUsage)
@@ -54,7 +54,7 @@ are the protocol steps at which a fault can be injected, and "mistakes" are prot
 func listOverview(c *common) error {
 	for _, category := range []string{"protocols", "workloads", "topologies"} {
 		fmt.Fprintln(c.out, strings.ToUpper(category))
-		if err := lab.List(c.io(), category, ""); err != nil {
+		if err := lab.List(c.labIO(), category, ""); err != nil {
 			return err
 		}
 		fmt.Fprintln(c.out)

@@ -24,7 +24,7 @@ when the cluster is created. To use --rate with the market workload, create the 
 			o.Dir = args[0]
 		}
 		o.Set = set()
-		return lab.Load(cmd.Context(), c.io(), o)
+		return lab.Load(cmd.Context(), c.labIO(), o)
 	}
 	return cmd
 }

@@ -78,11 +78,11 @@ func execute(c *common, args []string) int {
 
 // common holds the flags and output streams that all commands share.
 type common struct {
-	json, quiet, all bool
-	stdoutIsTerminal bool
-	extensions       *catalog.Own
-	out, err         io.Writer
-	helpOutput       io.Writer // receives the help texts; nil means standard output
+	json, quiet, showAll bool
+	stdoutIsTerminal     bool
+	extensions           *catalog.Own
+	out, err             io.Writer
+	helpOutput           io.Writer // receives the help texts; nil means standard output
 	// instanceSources has the packages that "new instance --from" copies, at their paths in the repository.
 	instanceSources fs.FS
 }
@@ -94,7 +94,7 @@ func newCommon(own *catalog.Own) *common {
 	}
 }
 
-func (c *common) io() lab.IO {
+func (c *common) labIO() lab.IO {
 	return lab.IO{
 		Out: c.out, Err: c.err, JSON: c.json, Quiet: c.quiet, Brief: c.wantsShortOutput(), Terminal: isInteractive(os.Stderr),
 		Own: c.extensions,

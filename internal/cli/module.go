@@ -91,8 +91,8 @@ func checkProtocolName(c *common, name string) error {
 	return nil
 }
 
-// newModule writes a module with a protocol named o.name, and prints the next steps.
-func newModule(c *common, o moduleOptions) error {
+// writeProtocolModule writes a module with a protocol named o.name, and prints the next steps.
+func writeProtocolModule(c *common, o moduleOptions) error {
 	err := checkProtocolName(c, o.name)
 	if err != nil {
 		return err
@@ -181,7 +181,7 @@ func moduleFiles(o moduleOptions, t moduleTemplate) (files map[string][]byte, ti
 			source = strconv.Quote(source)
 		}
 		text := fmt.Sprintf("%sreplace %s => %s\n\nrequire (\n\t%s v0.0.0\n", head, modulePath, source, modulePath)
-		for _, m := range requirementLine.FindAllStringSubmatch(string(mod), -1) {
+		for _, m := range requirementPattern.FindAllStringSubmatch(string(mod), -1) {
 			text += "\t" + m[1] + " // indirect\n"
 		}
 		files["go.mod"], files["go.sum"] = []byte(text+")\n"), sum
@@ -194,7 +194,7 @@ func moduleFiles(o moduleOptions, t moduleTemplate) (files map[string][]byte, ti
 			return nil
 		}
 		text, err := fs.ReadFile(t.files, name)
-		files[strings.TrimSuffix(name, ".txt")] = placeholder.ReplaceAll(text, []byte(o.name))
+		files[strings.TrimSuffix(name, ".txt")] = placeholderNamePattern.ReplaceAll(text, []byte(o.name))
 		return err
 	})
 	maps.Copy(files, t.verbatimFiles)
@@ -202,11 +202,11 @@ func moduleFiles(o moduleOptions, t moduleTemplate) (files map[string][]byte, ti
 }
 
 var (
-	placeholder       = regexp.MustCompile(`\bexample\b`)
-	unreleasedVersion = regexp.MustCompile(`[-.][0-9]{14}-[0-9a-f]{12}|\+dirty`)
-	versionPattern    = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+`)
-	// requirementLine matches the module path and version of a requirement in go.mod.
-	requirementLine = regexp.MustCompile(`(?m)^\t([^\s/]+\.[^\s]+ v[^\s]+)`)
+	placeholderNamePattern   = regexp.MustCompile(`\bexample\b`)
+	unreleasedVersionPattern = regexp.MustCompile(`[-.][0-9]{14}-[0-9a-f]{12}|\+dirty`)
+	versionPattern           = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+`)
+	// requirementPattern matches the module path and version of a requirement in go.mod.
+	requirementPattern = regexp.MustCompile(`(?m)^\t([^\s/]+\.[^\s]+ v[^\s]+)`)
 )
 
 // readCloneModFiles reads go.mod and go.sum from dir, which must be a clone of edgebft.
@@ -265,7 +265,7 @@ func packagedSourceDir(program string) string {
 // downloaded before, or is a release. A binary built in a clone also has a version, but its commit may exist only in
 // that clone.
 func isPublished(m *debug.Module) bool {
-	return m.Sum != "" || versionPattern.MatchString(m.Version) && !unreleasedVersion.MatchString(m.Version)
+	return m.Sum != "" || versionPattern.MatchString(m.Version) && !unreleasedVersionPattern.MatchString(m.Version)
 }
 
 func isClone(dir string) bool {

@@ -24,7 +24,7 @@ func generateProtocolModule(t *testing.T, name, from string) string {
 	c := newCommon(nil)
 	var out strings.Builder
 	c.out = &out
-	require.NoError(t, newModule(c, moduleOptions{name: name, dir: dir, edgebftSource: from}))
+	require.NoError(t, writeProtocolModule(c, moduleOptions{name: name, dir: dir, edgebftSource: from}))
 	require.Contains(t, out.String(), "./"+name+" sim --protocol "+name)
 	return dir
 }
@@ -174,7 +174,7 @@ func TestNewModuleRejectsInvalidArguments(t *testing.T) {
 		{"mine", "x", full, "is not a clone of edgebft"},
 		{"mine", filepath.Join(full, "a", "b"), "../..", "no such file or directory"},
 	} {
-		err := newModule(newCommon(nil), moduleOptions{name: c.name, dir: c.dir, edgebftSource: c.from})
+		err := writeProtocolModule(newCommon(nil), moduleOptions{name: c.name, dir: c.dir, edgebftSource: c.from})
 		require.ErrorContains(t, err, c.want)
 		require.Equal(t, exit.Usage, exit.Code(err), "%v", err)
 	}

@@ -19,7 +19,7 @@ PBFT and Simplex. See docs/research/bft-tutorial.md.`,
 		Example: "  edgebft new protocol mine\n  edgebft new protocol mine --byzantine",
 		RunE: func(_ *cobra.Command, args []string) error {
 			o.name, o.dir = args[0], args[len(args)-1]
-			return newModule(c, o)
+			return writeProtocolModule(c, o)
 		},
 	}
 	o.addSourceFlag(protocol)

@@ -26,7 +26,7 @@ results until you edit it. See docs/research/modifying-chain.md.`,
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(_ *cobra.Command, args []string) error {
 			o.name, o.dir = args[0], args[len(args)-1]
-			return newInstance(c, o)
+			return writeInstanceModule(c, o)
 		},
 	}
 	o.addSourceFlag(cmd)
@@ -34,8 +34,9 @@ results until you edit it. See docs/research/modifying-chain.md.`,
 	return cmd
 }
 
-// newInstance writes a module with an Abstract instance and a protocol, both named o.name, and prints the next steps.
-func newInstance(c *common, o moduleOptions) error {
+// writeInstanceModule writes a module with an Abstract instance and a protocol, both named o.name, and prints the next
+// steps.
+func writeInstanceModule(c *common, o moduleOptions) error {
 	if slices.Contains(composition.Kinds(), o.name) {
 		return exit.Errorf(exit.Usage, "instance %q: the name is already registered; choose another", o.name)
 	}

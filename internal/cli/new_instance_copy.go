@@ -18,13 +18,13 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// copyableInstances are the values of --from. Each value is at once the name of a package below abstract/, the name of
-// an instance kind, and the name of a protocol.
+// copyableInstances are the values of --from. Each value names three things: a package below abstract/, an instance
+// kind, and a protocol.
 var copyableInstances = []string{"chain", "quorum", "zlight"}
 
 var (
-	// internalPackage matches the import paths that another module cannot use.
-	internalPackage = regexp.MustCompile(regexp.QuoteMeta(modulePath) + `/(internal/[\w/]+)`)
+	// internalImportPattern matches the import paths that another module cannot use.
+	internalImportPattern = regexp.MustCompile(regexp.QuoteMeta(modulePath) + `/(internal/[\w/]+)`)
 	// goGeneratePattern matches the go:generate line for msgp, which works only with this repository's tools module.
 	goGeneratePattern = regexp.MustCompile(`(?m)^//go:generate go tool .*$`)
 )
@@ -77,12 +77,12 @@ func copyPackage(files map[string][]byte, sources fs.FS, dir, module string) err
 		if err != nil {
 			return err
 		}
-		copied := internalPackage.ReplaceAll(text, []byte(module+"/$1"))
+		copied := internalImportPattern.ReplaceAll(text, []byte(module+"/$1"))
 		copied = goGeneratePattern.ReplaceAll(copied, []byte("//go:generate go run "+modulePath+"/cmd/codecgen"))
 		if files[target], err = format.Source(copied); err != nil { // sorts the imports
 			return err
 		}
-		for _, m := range internalPackage.FindAllSubmatch(text, -1) {
+		for _, m := range internalImportPattern.FindAllSubmatch(text, -1) {
 			if err := copyPackage(files, sources, string(m[1]), module); err != nil {
 				return err
 			}

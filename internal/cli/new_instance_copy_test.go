@@ -20,7 +20,7 @@ import (
 func TestNewInstanceRejectsUnknownOriginal(t *testing.T) {
 	for from, want := range map[string]string{"chian": `did you mean "chain"?`, "backup": "chain, quorum, zlight"} {
 		dir := filepath.Join(t.TempDir(), "module")
-		require.ErrorContains(t, newInstance(newCommon(nil),
+		require.ErrorContains(t, writeInstanceModule(newCommon(nil),
 			moduleOptions{name: "mine", dir: dir, sourceInstance: from}), want)
 		require.NoDirExists(t, dir)
 	}

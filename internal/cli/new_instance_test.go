@@ -14,7 +14,7 @@ import (
 func TestNewInstanceRejectsNames(t *testing.T) {
 	for _, name := range []string{"chain", "backup", "pbft", "My Instance"} {
 		dir := filepath.Join(t.TempDir(), "module")
-		require.ErrorContains(t, newInstance(newCommon(nil), moduleOptions{name: name, dir: dir}), name)
+		require.ErrorContains(t, writeInstanceModule(newCommon(nil), moduleOptions{name: name, dir: dir}), name)
 		require.NoDirExists(t, dir)
 	}
 }

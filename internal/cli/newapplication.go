@@ -23,15 +23,15 @@ adds the store to edgebft. The module is ready to simulate, check and deploy on 
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(_ *cobra.Command, args []string) error {
 			o.name, o.dir = args[0], args[len(args)-1]
-			return newApplication(c, o)
+			return writeApplicationModule(c, o)
 		},
 	}
 	o.addSourceFlag(cmd)
 	return cmd
 }
 
-// newApplication writes a module with an application named o.name, and prints the next steps.
-func newApplication(c *common, o moduleOptions) error {
+// writeApplicationModule writes a module with an application named o.name, and prints the next steps.
+func writeApplicationModule(c *common, o moduleOptions) error {
 	var program catalog.Own
 	program.Applications = append(program.Applications, statemachine.App(o.name, nil, nil))
 	if err := program.Check(); err != nil {

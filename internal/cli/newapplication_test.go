@@ -33,7 +33,7 @@ func TestApplicationTemplateSize(t *testing.T) {
 func TestApplicationTemplateRejectsNames(t *testing.T) {
 	for name, want := range map[string]string{"kv": "already registered", "My App": "lower-case", "cmd": "reserved"} {
 		dir := filepath.Join(t.TempDir(), "module")
-		err := newApplication(newCommon(nil), moduleOptions{name: name, dir: dir})
+		err := writeApplicationModule(newCommon(nil), moduleOptions{name: name, dir: dir})
 		require.ErrorContains(t, err, want)
 		require.Equal(t, exit.Usage, exit.Code(err))
 		require.NoDirExists(t, dir)

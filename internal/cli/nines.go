@@ -22,7 +22,7 @@ Each parameter is a number or a range such as 3..8. With --json, a single point 
 Ranges produce a list of these objects, which also contain the parameters under their flag names. --digits adds the
 key "failure", which holds the same two objects with probabilities as strings.`,
 		Example: "  edgebft nines --t 1 --benign 4 --correct 3 --sync 3 --json\n  edgebft nines --t 1..2 --benign 5..8 --avail 4 --digits 4\n  edgebft nines --t 2 --benign 8 --correct 7 --sync 1..10 --plot nines.png",
-		RunE:    func(*cobra.Command, []string) error { return lab.Nines(c.io(), o) },
+		RunE:    func(*cobra.Command, []string) error { return lab.Nines(c.labIO(), o) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.T, "t", "1", "number of faults to tolerate")

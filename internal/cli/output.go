@@ -7,8 +7,8 @@ import (
 	"fmt"
 )
 
-// fields is a JSON object for common.printResult.
-type fields map[string]any
+// jsonFields is a JSON object for common.printResult.
+type jsonFields map[string]any
 
 // printResult prints a command's result. With --json, it prints v as one line of JSON. Otherwise it prints the
 // formatted text, which may be empty.

@@ -15,7 +15,7 @@ func plotCommand(c *common) *cobra.Command {
 		Example: "  edgebft plot results/quickstart --figure tput-latency --format pdf,svg,png --style acm-1col",
 		RunE: func(_ *cobra.Command, args []string) error {
 			o.Store = args[0]
-			return lab.Plot(c.io(), o)
+			return lab.Plot(c.labIO(), o)
 		},
 	}
 	f := cmd.Flags()

@@ -40,7 +40,7 @@ market_operator and meter. Roles and organisation cannot change later.`,
 		}
 		number, err := o.Open(ctx)
 		if err == nil {
-			err = c.printResult(fields{"account": fmt.Sprint(number)}, "%d\n", number)
+			err = c.printResult(jsonFields{"account": fmt.Sprint(number)}, "%d\n", number)
 		}
 		return err
 	}))

@@ -75,7 +75,7 @@ func portalAccountTransfer(c *common) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return c.printResult(fields{"to": fmt.Sprint(to), "amount": fmt.Sprint(amount), "fee": fmt.Sprint(fee)},
+		return c.printResult(jsonFields{"to": fmt.Sprint(to), "amount": fmt.Sprint(amount), "fee": fmt.Sprint(fee)},
 			"transferred %d tokens to account %d; the fee was %d\n", amount, to, fee)
 	})
 }
@@ -104,7 +104,7 @@ never changes or deletes a key file. Rerun it after an interruption.
 			return err
 		}
 		h.Key = next
-		return finishRekey(ctx, c, h.User, fields{"account": fmt.Sprint(number), "file": args[0]},
+		return finishRekey(ctx, c, h.User, jsonFields{"account": fmt.Sprint(number), "file": args[0]},
 			fmt.Sprintf("Account %d has the key in %s. Back up that file.\n%s\n", number, args[0], rekeyEffectsHelp))
 	})
 }

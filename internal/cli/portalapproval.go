@@ -23,9 +23,9 @@ transactions in the meantime.`
 // approval collects the signatures of a marketplace's administrators in a file.
 type approval struct {
 	*common
-	file   string
-	portal *client.Client
-	admin  *client.Account
+	pendingTxFile string
+	portal        *client.Client
+	admin         *client.Account
 	// validateTx, if set, can refuse the signed transaction before it is stored or sent.
 	validateTx func(*market.Tx) error
 }
@@ -36,7 +36,7 @@ func withAdministratorLogin(cmd *cobra.Command, a *approval, run action) *cobra.
 	var url string
 	addPortalFlags(cmd.Flags(), &url)
 	key := cmd.Flags().String("key", defaultKeyFile, "private key file of an administrator's account")
-	cmd.Flags().StringVar(&a.file, "file", cmd.Name()+".tx", "file that collects the signatures")
+	cmd.Flags().StringVar(&a.pendingTxFile, "file", cmd.Name()+".tx", "file that collects the signatures")
 	cmd.Long += "\n\n" + approvalHelp
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := a.logIn(cmd.Context(), url, *key); err != nil {
@@ -65,9 +65,9 @@ func (a *approval) logIn(ctx context.Context, url, key string) error {
 }
 
 // submit adds the administrator's signature and sends the transaction. The parameter "done" is the message to print on
-// success. If more signatures are needed, submit saves the partly signed transaction in a.file.
-func (a *approval) submit(ctx context.Context, change market.Payload, out fields, done string) error {
-	signed, err := os.ReadFile(a.file)
+// success. If more signatures are needed, submit saves the partly signed transaction in a.pendingTxFile.
+func (a *approval) submit(ctx context.Context, change market.Payload, out jsonFields, done string) error {
+	signed, err := os.ReadFile(a.pendingTxFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -78,20 +78,20 @@ func (a *approval) submit(ctx context.Context, change market.Payload, out fields
 	_, err = a.portal.Post(ctx, op)
 	out["account"], out["accepted"] = fmt.Sprint(a.admin.Number), err == nil
 	if p := new(client.Problem); errors.As(err, &p) && market.Code(p.Code) == market.ErrCoSignature {
-		if err := os.WriteFile(a.file, op, 0o644); err != nil {
+		if err := os.WriteFile(a.pendingTxFile, op, 0o644); err != nil {
 			return err
 		}
-		out["file"] = a.file
+		out["file"] = a.pendingTxFile
 		return a.printResult(out, "account %d has signed; more signatures are needed: "+
-			"send %s to another administrator, who runs the same command\n", a.admin.Number, a.file)
+			"send %s to another administrator, who runs the same command\n", a.admin.Number, a.pendingTxFile)
 	} else if p.Code != 0 && signed != nil {
-		return fmt.Errorf("%w Delete %s to start over", err, a.file)
+		return fmt.Errorf("%w Delete %s to start over", err, a.pendingTxFile)
 	}
 	if err != nil {
 		return err
 	}
 	if err = a.printResult(out, "%s\n", done); signed != nil {
-		return errors.Join(err, os.Remove(a.file))
+		return errors.Join(err, os.Remove(a.pendingTxFile))
 	}
 	return err
 }
@@ -99,7 +99,7 @@ func (a *approval) submit(ctx context.Context, change market.Payload, out fields
 func (a *approval) sign(ctx context.Context, change market.Payload, signed []byte) ([]byte, error) {
 	op, err := a.admin.CoSign(ctx, change, signed)
 	if err != nil && signed != nil {
-		return nil, usageError{fmt.Errorf("%s: %w; delete the file to start over", a.file, err)}
+		return nil, usageError{fmt.Errorf("%s: %w; delete the file to start over", a.pendingTxFile, err)}
 	}
 	if err != nil || a.validateTx == nil {
 		return op, err

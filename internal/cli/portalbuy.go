@@ -22,7 +22,7 @@ func portalBuyCommand(c *common) *cobra.Command {
 }
 
 // withBuyerFlags adds the flags, output and signal handling that all buy commands share. The command fills in b before
-// it calls the function "run", so b must belong to the agent that this function starts.
+// it calls the function "run", which must start an agent that is configured by b.
 func withBuyerFlags(
 	c *common, cmd *cobra.Command, b *portal.Buyer, run func(cmd *cobra.Command, args []string) error,
 ) *cobra.Command {
@@ -39,7 +39,7 @@ func withBuyerFlags(
 		}
 		b.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		b.Ready = func(x portal.Bought) {
-			_ = c.printResult(fields{
+			_ = c.printResult(jsonFields{
 				"event": "access", "device": fmt.Sprintf("%x", x.Device), "broker": x.Broker, "topic": x.Topic,
 				"user": x.User, "password": x.Password, "until": fmt.Sprint(x.Until), "unit": x.Unit,
 			}, "%x: %s\n  topic %s, user %s, password %s\n", x.Device, x.Broker, x.Topic, x.User, x.Password)

@@ -20,8 +20,8 @@ import (
 	"github.com/edgebft/edgebft/portal/payer"
 )
 
-// maxJSONBody is the maximum size in bytes of a response body with --json, which keeps the whole body in memory.
-const maxJSONBody = 16 << 20
+// maxJSONBodyBytes is the maximum size in bytes of a response body with --json, which keeps the whole body in memory.
+const maxJSONBodyBytes = 16 << 20
 
 type callOptions struct {
 	portal, key, method, data, output string
@@ -52,7 +52,7 @@ See docs/marketplace/paid-calls.md.`,
 	f.StringVarP(&o.output, "output", "o", "", "file for the body of a successful response")
 	f.BoolVarP(&o.includeHeaders, "include", "i", false, "also print the status and the response headers")
 	return withInterruptibleAction(cmd, func(ctx context.Context, args []string) error {
-		request, err := o.request(ctx, cmd, args[0])
+		request, err := o.buildRequest(ctx, cmd, args[0])
 		if err != nil {
 			return usageError{err}
 		}
@@ -67,7 +67,7 @@ See docs/marketplace/paid-calls.md.`,
 	})
 }
 
-func (o *callOptions) request(ctx context.Context, cmd *cobra.Command, target string) (*http.Request, error) {
+func (o *callOptions) buildRequest(ctx context.Context, cmd *cobra.Command, target string) (*http.Request, error) {
 	var body io.Reader
 	switch file, isFile := strings.CutPrefix(o.data, "@"); {
 	case o.data == "@-":
@@ -176,7 +176,7 @@ func checkWritable(path string) error {
 
 func (o *callOptions) print(c *common, response *http.Response) error {
 	h := response.Header
-	result := fields{
+	result := jsonFields{
 		"status": response.StatusCode, "headers": h, "price": h.Get(payer.PriceHeader),
 		"maker": h.Get(payer.MakerHeader), "owner": h.Get(payer.OwnerHeader), "via": h.Get(payer.ViaHeader),
 	}
@@ -200,11 +200,11 @@ func (o *callOptions) print(c *common, response *http.Response) error {
 			return err
 		}
 	case c.json:
-		switch body, err := io.ReadAll(io.LimitReader(response.Body, maxJSONBody+1)); {
+		switch body, err := io.ReadAll(io.LimitReader(response.Body, maxJSONBodyBytes+1)); {
 		case err != nil:
 			return err
-		case len(body) > maxJSONBody:
-			return fmt.Errorf("--json holds at most %d bytes; add --output", maxJSONBody)
+		case len(body) > maxJSONBodyBytes:
+			return fmt.Errorf("--json holds at most %d bytes; add --output", maxJSONBodyBytes)
 		case utf8.Valid(body):
 			result["body"] = string(body)
 		default:

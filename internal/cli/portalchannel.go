@@ -83,7 +83,7 @@ func ensureChannel(ctx context.Context, payer *client.Account, o client.ReadingO
 	if _, err := payer.SettleReplacedChannels(ctx); err != nil {
 		return nil, false, err
 	}
-	if ch, err = channelTo(ctx, payer, o.Payee, o.Owner); err != nil || ch != nil && isPayable(ch, o.Owner) {
+	if ch, err = bestChannelTo(ctx, payer, o.Payee, o.Owner); err != nil || ch != nil && isPayable(ch, o.Owner) {
 		return ch, false, err
 	}
 	ch, err = payer.OpenChannel(ctx, o, deposit)
@@ -95,9 +95,9 @@ func isPayable(ch *client.Channel, owner uint64) bool {
 	return ch.State == "open" && cmp.Or(ch.Owner, owner) == owner
 }
 
-// channelTo returns the payer's best channel to the payee, or nil if there is none. It prefers a channel that satisfies
-// isPayable, then any open channel, then a channel that is settling.
-func channelTo(ctx context.Context, payer *client.Account, payee, owner uint64) (found *client.Channel, err error) {
+// bestChannelTo returns the payer's best channel to the payee, or nil if there is none. It prefers a channel that
+// satisfies isPayable, then any open channel, then a channel that is settling.
+func bestChannelTo(ctx context.Context, payer *client.Account, payee, owner uint64) (found *client.Channel, err error) {
 	list, err := payer.Channels(ctx)
 	for _, ch := range list {
 		if ch.Payee == payee && (found == nil || found.State != "open" || !isPayable(found, owner) && isPayable(ch, owner)) {
@@ -124,7 +124,7 @@ func findChannel(ctx context.Context, u portal.User, id market.ID) (*client.Chan
 	if err := api.Get(ctx, "/v1/accounts?key="+device.Key, &device); err != nil {
 		return nil, fmt.Errorf("cannot find the account of device %x, which channels need: %w", id, err)
 	}
-	ch, err := channelTo(ctx, payer, device.Account, device.Owner)
+	ch, err := bestChannelTo(ctx, payer, device.Account, device.Owner)
 	if err == nil && ch == nil {
 		err = fmt.Errorf(`account %d has no open channel to device %x; see "portal channel open"`, payer.Number, id)
 	}
@@ -180,7 +180,7 @@ func payForReadings(ctx context.Context, c *common, ch *client.Channel, count ui
 			return err
 		}
 		at := time.UnixMilli(s.Time).UTC().Format("2006-01-02T15:04:05.000Z")
-		if err := c.printResult(fields{
+		if err := c.printResult(jsonFields{
 			"time": at, "device": s.Device, "value": s.Value, "count": fmt.Sprint(s.Count), "cum": fmt.Sprint(s.Cum),
 		}, "%s%s,%s,%s\n", header, at, s.Device, strconv.FormatFloat(s.Value, 'f', -1, 64)); err != nil {
 			return err
@@ -247,8 +247,8 @@ func printChannel(c *common, id market.ID, r client.ChannelRecord) error {
 		id, time.Duration(r.SettleMS)*time.Millisecond)
 }
 
-func channelFields(id market.ID, r client.ChannelRecord) fields {
-	return fields{
+func channelFields(id market.ID, r client.ChannelRecord) jsonFields {
+	return jsonFields{
 		"channel": fmt.Sprintf("%x", id), "state": r.State, "payer": fmt.Sprint(r.Payer), "payee": fmt.Sprint(r.Payee),
 		"deposit": fmt.Sprint(r.Deposit), "paid": fmt.Sprint(r.Paid), "settleMs": fmt.Sprint(r.SettleMS),
 		"until": fmt.Sprint(r.Until),

@@ -90,7 +90,7 @@ any price flag replaces the whole tariff.`,
 			if station := fmt.Sprintf("%x", x.ID()); c.json {
 				_ = json.NewEncoder(c.out).Encode(map[string]string{"station": station, "url": url})
 			} else {
-				c.line(station + "\n" + url)
+				c.printLine(station + "\n" + url)
 			}
 		}
 		return x.Run(ctx)
@@ -177,9 +177,9 @@ func withChargeOutput(
 }
 
 // chargeFields returns the JSON fields of a charging session. As in the HTTP API, 64-bit numbers are strings.
-func chargeFields(x portal.Charging) fields {
+func chargeFields(x portal.Charging) jsonFields {
 	t, decimal := x.Tariff, fmt.Sprint
-	return fields{
+	return jsonFields{
 		"session": fmt.Sprintf("%x", x.Session), "state": x.State, "token": x.Token,
 		"maxCost": decimal(x.Locked), "noShowFee": decimal(x.NoShowFee), "cost": decimal(x.Cost),
 		"wh": decimal(x.Wh), "durationMs": decimal(x.Took.Milliseconds()),

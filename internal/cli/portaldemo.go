@@ -48,7 +48,7 @@ type demoFlags struct {
 	listen, protocol string
 	lan              bool
 	rules            rulesFlag
-	sites            sitesFlag
+	siteCount        siteCountFlag
 }
 
 func portalDemoCommand(c *common) *cobra.Command {
@@ -73,7 +73,7 @@ Press Ctrl-C to stop; rerun the command to resume. DIR defaults to ` + defaultDe
 	f.StringVar(&flags.protocol, "protocol", "", "protocol of a new demo, such as quorum, chain, rbft or xpaxos (default pbft)")
 	markShorthand(f, "protocol", "protocol")
 	f.Var(&flags.rules, "rules", "version of the ledger rules; irreversibly raises an existing demo (default: the newest for a new demo)")
-	f.Var(&flags.sites, "sites", "run a federation with 2 to 8 sites and a hub, on consecutive ports from --listen")
+	f.Var(&flags.siteCount, "sites", "run a federation with 2 to 8 sites and a hub, on consecutive ports from --listen")
 	f.BoolVar(&flags.lan, "lan", false, "serve page and broker to the local network over TLS, with a self-signed certificate")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if flags.lan && !f.Changed("listen") {
@@ -118,7 +118,7 @@ func runDemo(ctx context.Context, c *common, dir string, flags demoFlags) error 
 	if len(ledgers) > 1 {
 		return runDemoFederation(ctx, c, dir, ledgers)
 	}
-	return ledgers[0].run(ctx, func() { demoAnnounce(c, ledgers[0], fields{}) })
+	return ledgers[0].run(ctx, func() { printDemoAddress(c, ledgers[0], jsonFields{}) })
 }
 
 const demoLockFile = ".lock"
@@ -142,9 +142,9 @@ func lockDemo(dir string) (unlock func(), _ error) {
 	return unlock, nil
 }
 
-// demoAnnounce prints how to reach a ledger's portal. The parameter "result" holds additional fields for the JSON
+// printDemoAddress prints how to reach a ledger's portal. The parameter "result" holds additional fields for the JSON
 // output.
-func demoAnnounce(c *common, l *demoLedger, result fields) {
+func printDemoAddress(c *common, l *demoLedger, result jsonFields) {
 	lan := l.lan
 	if lan.leafCert != nil {
 		result["urls"], result["certificate"], result["fingerprint"] = l.urls, lan.certFile, lan.fingerprint()
@@ -214,7 +214,7 @@ func runDemoDevice(ctx context.Context, i int, keys, url string, logger *slog.Lo
 // loadDemoHardware loads the private keys of a device, its maker and its owner.
 func loadDemoHardware(keys, name, owner string) (h portal.Hardware, err error) {
 	h.Maker, h.Owner = new([32]byte), new([32]byte)
-	if h.Key, err = demoKey(keys, name); err != nil {
+	if h.Key, err = loadOrCreateDemoKey(keys, name); err != nil {
 		return h, err
 	}
 	if *h.Maker, err = readSeed(filepath.Join(keys, "maker"+founders.KeySuffix)); err != nil {
@@ -224,8 +224,8 @@ func loadDemoHardware(keys, name, owner string) (h portal.Hardware, err error) {
 	return h, err
 }
 
-// demoKey reads a private key, or generates it on first use.
-func demoKey(keys, name string) ([32]byte, error) {
+// loadOrCreateDemoKey reads a private key, or generates it on first use.
+func loadOrCreateDemoKey(keys, name string) ([32]byte, error) {
 	path := filepath.Join(keys, name+founders.KeySuffix)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		seed, err := founders.NewSeed()

@@ -144,7 +144,7 @@ func sellDemoDevices(t *testing.T, url, keys string) {
 		require.NoError(t, err)
 		seller, err := c.Account(t.Context(), *h.Owner)
 		require.NoError(t, err)
-		key, err := demoKey(keys, name)
+		key, err := loadOrCreateDemoKey(keys, name)
 		require.NoError(t, err)
 		buyer, err := c.Account(t.Context(), key)
 		require.NoError(t, err)

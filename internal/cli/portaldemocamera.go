@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	demoResolution = 1080
-	demoMaxDelay   = time.Second
+	demoResolution    = 1080
+	demoMaxFrameDelay = time.Second
 )
 
 var demoDistrict = market.BBox{MinLat: 52510, MaxLat: 52530, MinLon: 13390, MaxLon: 13420}
@@ -52,7 +52,7 @@ func (s *demoCameraScenario) camera(provider uint64) portal.Camera {
 		}
 		frame, captured, err := portal.SimulatedCamera(demoResolution)(ctx)
 		if degraded {
-			captured = captured.Add(-5 * demoMaxDelay)
+			captured = captured.Add(-5 * demoMaxFrameDelay)
 		}
 		return frame, captured, err
 	}
@@ -62,7 +62,7 @@ func (s *demoCameraScenario) run(ctx context.Context) error {
 	c := client.New(s.client.Portal)
 	for {
 		pause := 3 * time.Second
-		if err := s.step(ctx, c); err != nil && ctx.Err() == nil {
+		if err := s.postServiceIfEnded(ctx, c); err != nil && ctx.Err() == nil {
 			s.log.Warn("a camera service was skipped", "reason", err)
 			pause = demoActivityInterval
 		}
@@ -74,8 +74,8 @@ func (s *demoCameraScenario) run(ctx context.Context) error {
 	}
 }
 
-// step reads the city's latest service. If that service has ended, step posts the next service.
-func (s *demoCameraScenario) step(ctx context.Context, c *client.Client) error {
+// postServiceIfEnded reads the city's latest service. If that service has ended, it posts the next service.
+func (s *demoCameraScenario) postServiceIfEnded(ctx context.Context, c *client.Client) error {
 	var posted struct{ Items []demoService }
 	if err := c.Get(ctx, fmt.Sprintf("/v1/services?limit=500&client=%d", s.client.account.Number), &posted); err != nil {
 		return err
@@ -91,7 +91,7 @@ func (s *demoCameraScenario) step(ctx context.Context, c *client.Client) error {
 	}
 	next := portal.Service{
 		Portal: s.client.Portal, Key: s.client.Key, Device: s.device, Price: 12, Fee: 3, Stake: 100,
-		Resolution: 720, Delay: demoMaxDelay, Uptime: 9000, Mechanism: market.Sampling,
+		Resolution: 720, Delay: demoMaxFrameDelay, Uptime: 9000, Mechanism: market.Sampling,
 		Epoch: 20 * time.Second, Epochs: 60, Interval: 2 * time.Second, IntervalOptional: true,
 	}
 	if s.device == (market.ID{}) {

@@ -80,10 +80,10 @@ func (t *demoTown) runPaymentChannels(ctx context.Context) error {
 
 func (t *demoTown) openMachineAccount(ctx context.Context, name string, tokens uint64) (_ *client.Account, err error) {
 	o := portal.Opening{Portal: t.url, Tokens: tokens}
-	if o.Registrar, err = demoKey(t.keysDir, "registrar"); err != nil {
+	if o.Registrar, err = loadOrCreateDemoKey(t.keysDir, "registrar"); err != nil {
 		return nil, err
 	}
-	if o.Key, err = demoKey(t.keysDir, name); err != nil {
+	if o.Key, err = loadOrCreateDemoKey(t.keysDir, name); err != nil {
 		return nil, err
 	}
 	if _, err := o.Open(ctx); err != nil {
@@ -131,7 +131,7 @@ func (t *demoTown) refillBuyer(ctx context.Context, buyer, sponsor *client.Accou
 func (t *demoTown) runChannelCycle(ctx context.Context, battery *client.Account, sponsors []*client.Account,
 	o client.ReadingOffer, deposit uint64,
 ) error {
-	if ch, _ := channelTo(ctx, battery, o.Payee, o.Owner); ch != nil && !isPayable(ch, o.Owner) { // the meter was sold
+	if ch, _ := bestChannelTo(ctx, battery, o.Payee, o.Owner); ch != nil && !isPayable(ch, o.Owner) { // the meter was sold
 		if err := ch.Close(ctx); err != nil {
 			return err
 		}

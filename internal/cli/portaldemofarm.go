@@ -45,7 +45,7 @@ func (f *demoFarm) spendingDir() string { return filepath.Join(f.keysDir, "farm-
 // open prepares the controller's account and transport. It sets the spending limits only at the first start, because
 // users may change them.
 func (f *demoFarm) open(ctx context.Context) error {
-	key, err := demoKey(f.keysDir, "farm-controller")
+	key, err := loadOrCreateDemoKey(f.keysDir, "farm-controller")
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (f *demoFarm) run(ctx context.Context) error {
 	}
 	defer f.transport.CloseIdleConnections()
 	for calls, failing := 1, false; ; calls++ {
-		err := f.buy(ctx)
+		err := f.buyForecast(ctx)
 		if calls%demoForecastsPerChannel == 0 {
 			err = errors.Join(err, f.closeAndRefill(ctx), f.pruneSpending(time.Now()))
 		}
@@ -81,7 +81,7 @@ func (f *demoFarm) run(ctx context.Context) error {
 	}
 }
 
-func (f *demoFarm) buy(ctx context.Context) error {
+func (f *demoFarm) buyForecast(ctx context.Context) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("edgebft://%x/forecast", f.device), nil)
 	if err != nil {
 		return err
@@ -98,8 +98,8 @@ func (f *demoFarm) buy(ctx context.Context) error {
 	return err
 }
 
-// closeAndRefill closes the controller's open channels, so that the web page shows a claimed payment. It then returns
-// the weather station's earnings to the controller.
+// closeAndRefill closes the controller's open channels, so that the web page shows a claimed payment. It then transfers
+// the weather station's earnings back to the controller.
 func (f *demoFarm) closeAndRefill(ctx context.Context) error {
 	channels, err := f.account.Channels(ctx)
 	for _, ch := range channels {

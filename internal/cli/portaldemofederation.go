@@ -20,8 +20,8 @@ import (
 	"github.com/edgebft/edgebft/portal/client"
 )
 
-// demoFederation is a hub and its sites. Their portals relay payments as in a real deployment, but through proxies that
-// can simulate an uplink outage.
+// demoFederation is a hub and its sites. Their portals forward payments to each other as in a real deployment, but
+// through proxies that can simulate an uplink outage.
 type demoFederation struct {
 	c     *common
 	tasks *errgroup.Group
@@ -32,7 +32,7 @@ type demoFederation struct {
 // runDemoFederation runs the ledgers of planDemoLedgers until ctx ends or a ledger fails.
 func runDemoFederation(ctx context.Context, c *common, dir string, ledgers []*demoLedger) error {
 	sites := len(ledgers) - 1
-	if err := disk.Replace(filepath.Join(dir, demoSitesFile), fmt.Append(nil, sites)); err != nil {
+	if err := disk.Replace(filepath.Join(dir, demoSiteCountFile), fmt.Append(nil, sites)); err != nil {
 		return err
 	}
 	all, ctx := errgroup.WithContext(ctx)
@@ -56,8 +56,8 @@ func (f *demoFederation) start(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", site.dir, err)
 		}
 	}
-	f.announce()
-	return nonFatalTask(ctx, f.sites[0].portal.Logger, "the payment through a cut uplink", f.showOutage)()
+	f.printAddresses()
+	return nonFatalTask(ctx, f.sites[0].portalOptions.Logger, "the payment through a cut uplink", f.showOutage)()
 }
 
 // startLedger runs a ledger in the background, and returns when its portal is ready.
@@ -80,15 +80,15 @@ func (f *demoFederation) startSite(ctx context.Context, site *demoLedger) error 
 		return err
 	}
 	context.AfterFunc(ctx, func() { uplink.Close() })
-	site.portal.UplinkCut, site.portal.Hubs = new(atomic.Bool), []*url.URL{{Scheme: "http", Host: uplink.Addr().String()}}
+	site.portalOptions.UplinkCut, site.portalOptions.Hubs = new(atomic.Bool), []*url.URL{{Scheme: "http", Host: uplink.Addr().String()}}
 	if err := f.startLedger(ctx, site); err != nil {
 		return err
 	}
 	if err := f.openSite(ctx, site); err != nil {
 		return err
 	}
-	f.tasks.Go(nonFatalTask(ctx, site.portal.Logger, "its uplink", func(context.Context) error {
-		return f.serveUplink(uplink, site.portal.UplinkCut)
+	f.tasks.Go(nonFatalTask(ctx, site.portalOptions.Logger, "its uplink", func(context.Context) error {
+		return f.serveUplink(uplink, site.portalOptions.UplinkCut)
 	}))
 	return nil
 }
@@ -144,19 +144,19 @@ func (f *demoFederation) openSite(ctx context.Context, l *demoLedger) error {
 	return demoSendAdminTx(ctx, hubPortal, f.hub.keysDir(), sponsor, terms)
 }
 
-func (f *demoFederation) announce() {
-	describe := func(l *demoLedger) fields {
-		f.narrate("%-6s  %s/federation  keys in %s", filepath.Base(l.dir), l.url(), l.keysDir())
-		return fields{"url": l.url(), "keys": l.keysDir()}
+func (f *demoFederation) printAddresses() {
+	describe := func(l *demoLedger) jsonFields {
+		f.printProgress("%-6s  %s/federation  keys in %s", filepath.Base(l.dir), l.url(), l.keysDir())
+		return jsonFields{"url": l.url(), "keys": l.keysDir()}
 	}
-	var sites []fields
+	var sites []jsonFields
 	for _, site := range f.sites {
 		sites = append(sites, describe(site))
 	}
-	demoAnnounce(f.c, f.sites[0], fields{"sites": sites, "hub": describe(f.hub)})
+	printDemoAddress(f.c, f.sites[0], jsonFields{"sites": sites, "hub": describe(f.hub)})
 }
 
-func (f *demoFederation) narrate(format string, args ...any) {
+func (f *demoFederation) printProgress(format string, args ...any) {
 	if !f.c.quiet {
 		fmt.Fprintf(f.c.err, format+"\n", args...)
 	}

@@ -24,18 +24,18 @@ import (
 
 func TestDemoKeepsItsNumberOfSites(t *testing.T) {
 	for _, text := range []string{"0", "1", "9", "-2", "two"} {
-		require.ErrorContains(t, new(sitesFlag).Set(text), "2 to 8")
+		require.ErrorContains(t, new(siteCountFlag).Set(text), "2 to 8")
 	}
 	single, federated := t.TempDir(), t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(single, founding.Name), nil, 0o600))
-	require.NoError(t, os.WriteFile(filepath.Join(federated, demoSitesFile), []byte("3"), 0o600))
-	require.ErrorContains(t, new(sitesFlag(2)).loadFromExistingDemo(single), "has 0 sites")
-	require.ErrorContains(t, new(sitesFlag(2)).loadFromExistingDemo(federated), "has 3 sites")
+	require.NoError(t, os.WriteFile(filepath.Join(federated, demoSiteCountFile), []byte("3"), 0o600))
+	require.ErrorContains(t, new(siteCountFlag(2)).loadFromExistingDemo(single), "has 0 sites")
+	require.ErrorContains(t, new(siteCountFlag(2)).loadFromExistingDemo(federated), "has 3 sites")
 
 	ledgers, err := planDemoLedgers(new(common), new(demoLAN), federated, demoFlags{listen: "[::1]:8080"})
 	require.NoError(t, err)
 	require.Len(t, ledgers, 4)
-	require.Equal(t, "[::1]:8083", ledgers[3].portal.Listen)
+	require.Equal(t, "[::1]:8083", ledgers[3].portalOptions.Listen)
 }
 
 // runningDemo is the process of a demo with sites.
@@ -76,7 +76,7 @@ func (d *runningDemo) await(text string) {
 
 func (d *runningDemo) user(site int, name string) *demoUser {
 	l := demoLedger{dir: filepath.Dir(d.Sites[site].Keys), urls: []string{d.Sites[site].URL}}
-	u, err := l.user(d.t.Context(), name)
+	u, err := l.loadUser(d.t.Context(), name)
 	require.NoError(d.t, err)
 	return u
 }

@@ -129,8 +129,8 @@ func (l *demoLAN) trustCertificate() error {
 	return errors.Join(os.Setenv("SSL_CERT_FILE", l.certFile), os.Setenv("NO_PROXY", "*"))
 }
 
-// host returns the address on which the broker and devices listen.
-func (l *demoLAN) host() string {
+// listenHost returns the address on which the broker and devices listen.
+func (l *demoLAN) listenHost() string {
 	if l.leafCert == nil {
 		return "127.0.0.1"
 	}

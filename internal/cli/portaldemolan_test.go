@@ -30,9 +30,9 @@ func TestDemoRejectsFlagsBeforeWriting(t *testing.T) {
 		"trust each other":    {listen: "127.0.0.1:0", protocol: "raft"},
 		"not a valid address": {listen: "8080"},
 		"not an IP address":   {listen: "localhost:0", lan: true},
-		"needs version 7":     {listen: "127.0.0.1:0", sites: 2, rules: 6},
-		"3 consecutive ports": {listen: "127.0.0.1:65534", sites: 2},
-		`did you mean "pbft"`: {listen: "127.0.0.1:0", sites: 2, protocol: "pbtf"},
+		"needs version 7":     {listen: "127.0.0.1:0", siteCount: 2, rules: 6},
+		"3 consecutive ports": {listen: "127.0.0.1:65534", siteCount: 2},
+		`did you mean "pbft"`: {listen: "127.0.0.1:0", siteCount: 2, protocol: "pbtf"},
 	} {
 		dir := filepath.Join(t.TempDir(), "demo")
 		err := runDemo(t.Context(), &common{out: io.Discard, err: io.Discard}, dir, flags)

@@ -22,12 +22,12 @@ import (
 
 // demoLedger is one marketplace of a demo, with its validators, portal and participants.
 type demoLedger struct {
-	c       *common
-	lan     *demoLAN
-	dir     string
-	rules   rulesFlag
-	cluster lab.ClusterOptions
-	portal  portal.Options
+	c              *common
+	lan            *demoLAN
+	dir            string
+	rules          rulesFlag
+	clusterOptions lab.ClusterOptions
+	portalOptions  portal.Options
 	// newValidatorCount is the number of validators for a new genesis, or 0 if the genesis exists.
 	newValidatorCount int
 	// backingTokens is the number of tokens with which a hub backs its sites. It is nonzero only for a hub, which runs no
@@ -40,10 +40,10 @@ type demoLedger struct {
 func planDemoLedger(c *common, lan *demoLAN, dir string, flags demoFlags) (l *demoLedger, err error) {
 	l = &demoLedger{c: c, lan: lan, dir: dir, rules: flags.rules}
 	catalog := node.CatalogOf(c.extensions)
-	l.cluster, l.newValidatorCount, err = planDemoCluster(catalog, dir, flags.protocol)
-	validators := &demoValidators{dir: l.cluster.Dir, catalog: catalog}
-	l.portal = portal.Options{
-		Dir: filepath.Join(l.cluster.Dir, deploy.PortalName(0)), Catalog: catalog, Listen: flags.listen,
+	l.clusterOptions, l.newValidatorCount, err = planDemoCluster(catalog, dir, flags.protocol)
+	validators := &demoValidators{dir: l.clusterOptions.Dir, catalog: catalog}
+	l.portalOptions = portal.Options{
+		Dir: filepath.Join(l.clusterOptions.Dir, deploy.PortalName(0)), Catalog: catalog, Listen: flags.listen,
 		Logger:       slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: slog.LevelWarn})),
 		SetValidator: validators.setRunning, IdleTick: demoIdleTickInterval,
 		SaveEvery: 5 * time.Minute,    // after a crash, the validators resend the unsaved blocks
@@ -57,20 +57,20 @@ func (l *demoLedger) url() string     { return l.urls[0] }
 
 // run creates or resumes the marketplace, and stops its validators when ctx ends.
 func (l *demoLedger) run(ctx context.Context, onReady func()) (err error) {
-	quiet := l.c.io()
+	quiet := l.c.labIO()
 	quiet.Out, quiet.JSON = io.Discard, false
 	if l.newValidatorCount > 0 {
 		if err := lab.GenesisNewWithBacking(quiet, l.dir, l.newValidatorCount, uint8(l.rules), l.backingTokens); err != nil {
 			return err
 		}
 	}
-	stop := func() error { return lab.ClusterDown(context.WithoutCancel(ctx), quiet, l.cluster) }
-	if err := lab.ClusterUp(ctx, quiet, l.cluster); err != nil {
+	stop := func() error { return lab.ClusterDown(context.WithoutCancel(ctx), quiet, l.clusterOptions) }
+	if err := lab.ClusterUp(ctx, quiet, l.clusterOptions); err != nil {
 		_ = stop() // some validators may have started; an error from stop would only repeat err
 		return err
 	}
 	defer func() { err = errors.Join(err, stop()) }()
-	if err := demoUpgradeRules(ctx, quiet, l.portal.Catalog, l.dir, int(l.rules)); err != nil {
+	if err := demoUpgradeRules(ctx, quiet, l.portalOptions.Catalog, l.dir, int(l.rules)); err != nil {
 		return err
 	}
 	return l.serve(ctx, onReady)
@@ -79,17 +79,17 @@ func (l *demoLedger) run(ctx context.Context, onReady func()) (err error) {
 func (l *demoLedger) serve(ctx context.Context, onReady func()) error {
 	// Devices reconnect when the portal is back, so the components can stop in any order.
 	all, ctx := errgroup.WithContext(ctx)
-	o, keys := l.portal, l.keysDir()
+	o, keys := l.portalOptions, l.keysDir()
 	if l.lan.leafCert != nil {
 		o.Certificate, o.Key = l.lan.certFile, l.lan.keyFile
 	}
 	names, samples := new(demoNames), &demoSamplePlugs{keysDir: keys, log: o.Logger}
 	if l.backingTokens == 0 {
-		o.MQTT, o.AccountName, o.SampleDevice = demoBrokerAddress(l.dir, l.lan.host()), names.lookup, samples.next
+		o.MQTT, o.AccountName, o.SampleDevice = demoBrokerAddress(l.dir, l.lan.listenHost()), names.lookup, samples.next
 	}
 	start := func(name string, run func(context.Context) error) { all.Go(nonFatalTask(ctx, o.Logger, name, run)) }
 	o.Ready = func(address string) {
-		l.urls = l.urlsOf(address)
+		l.urls = l.webPageURLs(address)
 		url := l.url()
 		onReady()
 		start("slower ticks while idle", func(ctx context.Context) error { return demoPermitIdleTicks(ctx, keys, url) })
@@ -109,8 +109,8 @@ func (l *demoLedger) serve(ctx context.Context, onReady func()) error {
 	return all.Wait()
 }
 
-// urlsOf returns the URLs of the demo's web page, given the portal's listen address.
-func (l *demoLedger) urlsOf(address string) []string {
+// webPageURLs returns the URLs of the demo's web page, given the portal's listen address.
+func (l *demoLedger) webPageURLs(address string) []string {
 	if l.lan.leafCert != nil {
 		return l.lan.urls(address)
 	}

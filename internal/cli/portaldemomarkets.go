@@ -36,14 +36,15 @@ const (
 )
 
 // demoTown holds the simulated participants that charge cars, trade energy, ship parcels and buy insurance. The
-// registrar opens new accounts for them, which leaves the genesis accounts untouched for the demo's users.
+// registrar opens new accounts for these participants, which leaves the genesis accounts untouched for the demo's
+// users.
 type demoTown struct {
 	c                 *common
 	lan               *demoLAN
 	dir, keysDir, url string
 	log               *slog.Logger
-	people            map[string]portal.User
-	accounts          map[string]uint64
+	usersByName       map[string]portal.User
+	accountsByName    map[string]uint64
 }
 
 // runDemoMarkets runs the simulated participants until ctx ends, if the ledger supports the sector markets (tier 2).
@@ -85,9 +86,9 @@ func (t *demoTown) run(ctx context.Context) error {
 	all, ctx := errgroup.WithContext(ctx)
 	start := func(name string, run func(context.Context) error) { all.Go(nonFatalTask(ctx, t.log, name, run)) }
 	street := portal.Schedule{Market: 1, Length: time.Minute}
-	start("the energy market", (&portal.Slots{User: t.people["operator"], Schedule: street, Gate: 20 * time.Second, Floor: 5, Cap: 40, Logger: t.log}).Run)
+	start("the energy market", (&portal.Slots{User: t.usersByName["operator"], Schedule: street, Gate: 20 * time.Second, Floor: 5, Cap: 40, Logger: t.log}).Run)
 	for i, h := range demoHouses {
-		meter := portal.Hardware{Key: t.people[fmt.Sprint("house-", i)].Key}
+		meter := portal.Hardware{Key: t.usersByName[fmt.Sprint("house-", i)].Key}
 		start("a meter", (&portal.Meter{Portal: t.url, Hardware: meter, Schedule: street, Profile: portal.Fixed(h.expectedWh, h.meteredWh), Price: &h.price, Logger: t.log}).Run)
 	}
 	start("payment channels", t.runPaymentChannels)
@@ -97,8 +98,8 @@ func (t *demoTown) run(ctx context.Context) error {
 		Portal: t.url, Hardware: station, Tariff: tariff, Car: &defaultCar,
 		Charges: filepath.Join(t.keysDir, "station-charges.json"), Logger: t.log,
 		Ready: func(string) {
-			start("charging", t.periodicTask("a charging session", func(ctx context.Context) error { return t.charge(ctx, station.ID()) }))
-			start("insurance", t.periodicTask("an insurance policy", func(ctx context.Context) error { return t.insure(ctx, station.ID()) }))
+			start("charging", t.periodicTask("a charging session", func(ctx context.Context) error { return t.chargeCar(ctx, station.ID()) }))
+			start("insurance", t.periodicTask("an insurance policy", func(ctx context.Context) error { return t.insureStation(ctx, station.ID()) }))
 		},
 	}).Run)
 	return all.Wait()
@@ -124,18 +125,18 @@ func (t *demoTown) openAccounts(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(openings)) {
 		o := openings[name]
 		o.Portal, o.Registrar = t.url, registrar
-		if o.Key, err = demoKey(t.keysDir, name); err != nil {
+		if o.Key, err = loadOrCreateDemoKey(t.keysDir, name); err != nil {
 			return err
 		}
-		if t.accounts[name], err = o.Open(ctx); err != nil {
+		if t.accountsByName[name], err = o.Open(ctx); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		if o.Tokens == 0 && name != "operator" {
-			if err := t.topUp(ctx, registrar, t.accounts[name]); err != nil && ctx.Err() == nil {
+			if err := t.topUpSeller(ctx, registrar, t.accountsByName[name]); err != nil && ctx.Err() == nil {
 				t.log.Warn("cannot fund "+name, "error", err)
 			}
 		}
-		t.people[name] = portal.User{Portal: t.url, Key: o.Key}
+		t.usersByName[name] = portal.User{Portal: t.url, Key: o.Key}
 	}
 	return nil
 }
@@ -157,9 +158,9 @@ func (t *demoTown) periodicTask(activity string, round func(context.Context) err
 	}
 }
 
-// charge reserves and pays for one charging session. It uses connector 2, which leaves connector 1 free for users.
-func (t *demoTown) charge(ctx context.Context, station market.ID) error {
-	d := portal.Driver{User: t.people["driver"]}
+// chargeCar reserves and pays for one charging session. It uses connector 2, which leaves connector 1 free for users.
+func (t *demoTown) chargeCar(ctx context.Context, station market.ID) error {
+	d := portal.Driver{User: t.usersByName["driver"]}
 	x, err := d.Reserve(ctx, station, 2, 2000, 15*time.Minute)
 	if err == nil {
 		_, err = d.Pay(ctx, x.Session)
@@ -171,28 +172,28 @@ func (t *demoTown) charge(ctx context.Context, station market.ID) error {
 func (t *demoTown) shipParcel(ctx context.Context) error {
 	name := fmt.Sprintf("urn:epc:id:sscc:0614141.%010d", rand.Int64N(1e10))
 	escrow := portal.Escrow{
-		User: t.people["grocer"], Parcel: name, Payee: t.accounts["dairy"], Amount: 1000, Within: demoActivityInterval,
+		User: t.usersByName["grocer"], Parcel: name, Payee: t.accountsByName["dairy"], Amount: 1000, Within: demoActivityInterval,
 		Celsius: 8, Penalty: 15,
 	}
 	if _, err := escrow.Lock(ctx); err != nil {
 		return err
 	}
-	trip := portal.Trip{Carrier: portal.Carrier{User: t.people["dairy"]}, Parcel: name, Save: filepath.Join(t.dir, "events"), Pause: 20 * time.Second}
+	trip := portal.Trip{Carrier: portal.Carrier{User: t.usersByName["dairy"]}, Parcel: name, Save: filepath.Join(t.dir, "events"), Pause: 20 * time.Second}
 	for range 6 {
 		trip.Celsius = append(trip.Celsius, float64(40+rand.IntN(46))/10)
 	}
 	if err := trip.Ship(ctx); err != nil {
 		return err
 	}
-	trip.User = t.people["grocer"]
+	trip.User = t.usersByName["grocer"]
 	return trip.Receive(ctx)
 }
 
-// insure insures the charging station against an overload for one demoActivityInterval. The insurer closes the policy
-// immediately, so that the policy expires at the end of the paid period.
-func (t *demoTown) insure(ctx context.Context, station market.ID) error {
-	insurer, garage := portal.Covers{User: t.people["insurer"]}, portal.Covers{User: t.people["garage"]}
-	x, err := insurer.Open(ctx, market.CoverOpen{Insured: t.accounts["garage"], Device: station, Unit: 1, Threshold: 25_000, Sum: 500, MinutePrice: 2})
+// insureStation insures the charging station against an overload for one demoActivityInterval. The insurer closes the
+// policy immediately, so that the policy expires at the end of the paid period.
+func (t *demoTown) insureStation(ctx context.Context, station market.ID) error {
+	insurer, garage := portal.Covers{User: t.usersByName["insurer"]}, portal.Covers{User: t.usersByName["garage"]}
+	x, err := insurer.Open(ctx, market.CoverOpen{Insured: t.accountsByName["garage"], Device: station, Unit: 1, Threshold: 25_000, Sum: 500, MinutePrice: 2})
 	if err != nil {
 		return err
 	}

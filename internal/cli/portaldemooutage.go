@@ -20,12 +20,12 @@ import (
 // demoUser is a genesis account on one ledger.
 type demoUser struct {
 	*client.Account
-	portal *client.Client
-	chain  uint32
-	key    market.Key
+	portal  *client.Client
+	chainID uint32
+	key     market.Key
 }
 
-func (l *demoLedger) user(ctx context.Context, name string) (*demoUser, error) {
+func (l *demoLedger) loadUser(ctx context.Context, name string) (*demoUser, error) {
 	seed, err := readSeed(filepath.Join(l.keysDir(), name+founders.KeySuffix))
 	if err != nil {
 		return nil, err
@@ -46,8 +46,8 @@ func (u *demoUser) paymentsURL() string {
 
 // showOutage sends a payment from the first site to the second while the first site's uplink is cut.
 func (f *demoFederation) showOutage(ctx context.Context) error {
-	alice, errAlice := f.sites[0].user(ctx, "alice")
-	bob, errBob := f.sites[1].user(ctx, "bob")
+	alice, errAlice := f.sites[0].loadUser(ctx, "alice")
+	bob, errBob := f.sites[1].loadUser(ctx, "bob")
 	if err := errors.Join(errAlice, errBob); err != nil {
 		return err
 	}
@@ -58,16 +58,16 @@ func (f *demoFederation) showOutage(ctx context.Context) error {
 	if err := f.payDuringOutage(ctx, alice, bob); err != nil {
 		return err
 	}
-	f.narrate("The uplink of site 1 is restored.")
+	f.printProgress("The uplink of site 1 is restored.")
 	isNew := func(p fedapi.RemotePayment) bool { // an interrupted run may have left a payment pending
-		return p.State == "received" && p.Chain == alice.chain && p.Sender == alice.Number &&
+		return p.State == "received" && p.Chain == alice.chainID && p.Sender == alice.Number &&
 			!slices.ContainsFunc(earlier, func(e fedapi.RemotePayment) bool { return e.Key == p.Key && e.Nonce >= p.Nonce })
 	}
 	if demoAwait(ctx, func() bool {
 		payments, _ := fedclient.Payments(ctx, bob.portal, bob.Number) // after an error, the next poll retries
 		return slices.ContainsFunc(payments, isNew)
 	}) {
-		f.narrate("Bob has received the payment: %s", bob.paymentsURL())
+		f.printProgress("Bob has received the payment: %s", bob.paymentsURL())
 	}
 	return nil
 }
@@ -76,15 +76,15 @@ func (f *demoFederation) showOutage(ctx context.Context) error {
 // unless a visitor restores it first.
 func (f *demoFederation) payDuringOutage(ctx context.Context, alice, bob *demoUser) error {
 	const amount = 100
-	cut := f.sites[0].portal.UplinkCut
+	cut := f.sites[0].portalOptions.UplinkCut
 	cut.Store(true)
 	defer cut.Store(false)
-	if _, err := alice.Send(ctx, &market.RemoteTransfer{Chain: bob.chain, Key: bob.key, Amount: amount}); err != nil {
+	if _, err := alice.Send(ctx, &market.RemoteTransfer{Chain: bob.chainID, Key: bob.key, Amount: amount}); err != nil {
 		return err
 	}
-	f.narrate("The uplink of site 1 is cut for a minute. Alice's payment of %d tokens to bob at site 2 is pending: %s",
+	f.printProgress("The uplink of site 1 is cut for a minute. Alice's payment of %d tokens to bob at site 2 is pending: %s",
 		amount, alice.paymentsURL())
-	f.narrate("Both sites keep trading: %s/operator and %s/operator", alice.portal.URL(), bob.portal.URL())
+	f.printProgress("Both sites keep trading: %s/operator and %s/operator", alice.portal.URL(), bob.portal.URL())
 	outage, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	demoAwait(outage, func() bool { return !cut.Load() })

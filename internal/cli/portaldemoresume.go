@@ -100,14 +100,14 @@ func demoVerifierStateFile(keys, name string) (string, error) {
 	return first, os.Remove(second)
 }
 
-// demoPortFile stores the broker's port across runs. Device descriptions contain the port, and the demo cannot update
-// the description of a sold device.
-const demoPortFile = "mqtt-port"
+// demoBrokerPortFile stores the broker's port across runs. Device descriptions contain the port, and the demo cannot
+// update the description of a sold device.
+const demoBrokerPortFile = "mqtt-port"
 
 // demoBrokerAddress returns the MQTT broker's listen address. It uses the port of the last run if that port is free,
 // and port 0 (any free port) otherwise.
 func demoBrokerAddress(dir, host string) string {
-	if port, err := os.ReadFile(filepath.Join(dir, demoPortFile)); err == nil {
+	if port, err := os.ReadFile(filepath.Join(dir, demoBrokerPortFile)); err == nil {
 		if l, err := net.Listen("tcp", net.JoinHostPort(host, string(port))); err == nil && l.Close() == nil {
 			return l.Addr().String()
 		}
@@ -124,11 +124,11 @@ func demoSaveBrokerPort(ctx context.Context, dir, portalURL string) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, demoPortFile), []byte(broker.Port()), 0o600)
+	return os.WriteFile(filepath.Join(dir, demoBrokerPortFile), []byte(broker.Port()), 0o600)
 }
 
-// topUp funds a seller's fees and collateral. Demos from before rules version 5 gave sellers no tokens.
-func (t *demoTown) topUp(ctx context.Context, registrar [32]byte, account uint64) error {
+// topUpSeller funds a seller's fees and collateral. Demos from before rules version 5 gave sellers no tokens.
+func (t *demoTown) topUpSeller(ctx context.Context, registrar [32]byte, account uint64) error {
 	c := client.New(t.url)
 	var x struct {
 		Balance uint64 `json:",string"`

@@ -34,6 +34,6 @@ func TestDemoAuctionsSellAMonth(t *testing.T) {
 		require.GreaterOrEqual(t, 4*x.minPrice, 720*x.hourPrice, x.title)
 	}
 	for _, x := range append(demoSensors, demoCityCamera) {
-		require.GreaterOrEqual(t, 4*x.minPrice, 720*x.hourPrice, x.title)
+		require.GreaterOrEqual(t, 4*x.minPrice, 720*x.hourlyPrice, x.title)
 	}
 }

@@ -12,12 +12,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// These are the device models of the demo's sensors. founders.Trial defines their class and capability numbers. The
-// sensors and the smart plugs have different manufacturers, because "portal device" works without --model only while
-// the plugs' manufacturer has a single model.
+// These are the device models of the demo's sensors. founders.Trial defines the models' class and capability numbers.
+// The sensors and the smart plugs have different manufacturers, because "portal device" works without --model only
+// while the plugs' manufacturer has a single model.
 var (
-	demoThermometer = &market.ModelPut{Model: market.ID{0xde, 2}, Class: 2, Caps: 1 << 2}
-	demoCamera      = &market.ModelPut{Model: market.ID{0xde, 3}, Class: 3}
+	demoThermometerModel = &market.ModelPut{Model: market.ID{0xde, 2}, Class: 2, Caps: 1 << 2}
+	demoCameraModel      = &market.ModelPut{Model: market.ID{0xde, 3}, Class: 3}
 )
 
 // demoSensor is a thermometer, or a camera that counts people. Its readings oscillate around a mean.
@@ -25,26 +25,26 @@ type demoSensor struct {
 	keyName, title, owner string
 	model                 *market.ModelPut
 	lat, lon              int32
-	minPrice, hourPrice   uint64
+	minPrice, hourlyPrice uint64
 	mean, amplitude       float64
 }
 
 var demoSensors = []demoSensor{
-	{"camera-1", "Garden camera", "alice", demoCamera, 52519, 13407, 1200, 6, 2, 2},
-	{"camera-2", "Station camera", "streetcam", demoCamera, 52523, 13409, 3000, 15, 14, 8},
-	{"camera-3", "Market camera", "clearview", demoCamera, 52521, 13401, 3000, 15, 22, 9},
-	{"camera-4", "Bridge camera", "watchtower", demoCamera, 52517, 13404, 3000, 15, 7, 4},
-	{"thermometer-0", "Park thermometer", "city", demoThermometer, 52524, 13404, 600, 2, 12, 1.5},
-	{"thermometer-1", "Greenhouse thermometer", "city", demoThermometer, 52521, 13411, 700, 3, 24, 3},
+	{"camera-1", "Garden camera", "alice", demoCameraModel, 52519, 13407, 1200, 6, 2, 2},
+	{"camera-2", "Station camera", "streetcam", demoCameraModel, 52523, 13409, 3000, 15, 14, 8},
+	{"camera-3", "Market camera", "clearview", demoCameraModel, 52521, 13401, 3000, 15, 22, 9},
+	{"camera-4", "Bridge camera", "watchtower", demoCameraModel, 52517, 13404, 3000, 15, 7, 4},
+	{"thermometer-0", "Park thermometer", "city", demoThermometerModel, 52524, 13404, 600, 2, 12, 1.5},
+	{"thermometer-1", "Greenhouse thermometer", "city", demoThermometerModel, 52521, 13411, 700, 3, 24, 3},
 }
 
 // demoCityCamera is a camera that the city owns. It exists only in demos that began before rules version 6, because
 // those older rules do not let a client rent a provider's camera.
-var demoCityCamera = demoSensor{"camera-0", "Crossroads camera", "city", demoCamera, 52522, 13403, 3000, 15, 14, 8}
+var demoCityCamera = demoSensor{"camera-0", "Crossroads camera", "city", demoCameraModel, 52522, 13403, 3000, 15, 14, 8}
 
 func (x *demoSensor) reading(now time.Time) float64 {
 	v := x.mean + x.amplitude*(math.Sin(float64(now.Unix())/120+x.mean)+rand.Float64()/5)
-	if x.model == demoCamera {
+	if x.model == demoCameraModel {
 		return math.Round(v)
 	}
 	return math.Round(10*v) / 10
@@ -64,11 +64,11 @@ func (t *demoTown) runSensor(ctx context.Context, x *demoSensor, maker [32]byte,
 		Portal: t.url, Key: h.Key, Maker: &maker, Owner: h.Owner, Model: x.model.Model, Title: x.title,
 		Lat: x.lat, Lon: x.lon, Quantity: "Temperature", Unit: "°C", Signal: x.reading, Logger: t.log, Ready: ready,
 	}
-	if x.model == demoCamera {
+	if x.model == demoCameraModel {
 		d.Quantity, d.Unit = "People in view", "people"
 	}
 	if !record.sold {
-		d.Least, d.Hour = x.minPrice, x.hourPrice
+		d.Least, d.Hour = x.minPrice, x.hourlyPrice
 		d.Term = record.accessDuration()
 	}
 	return d.Run(ctx)

@@ -49,12 +49,12 @@ func (t *demoTown) runServices(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
 	}
-	for _, model := range []*market.ModelPut{demoThermometer, demoCamera} {
+	for _, model := range []*market.ModelPut{demoThermometerModel, demoCameraModel} {
 		if _, err := maker.account.Send(ctx, model); err != nil {
 			return err
 		}
 	}
-	key, err := demoKey(t.keysDir, "auditor")
+	key, err := loadOrCreateDemoKey(t.keysDir, "auditor")
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (t *demoTown) runServices(ctx context.Context) error {
 	for _, x := range sensors {
 		start(x.title, func(ctx context.Context) error {
 			return t.runSensor(ctx, &x, maker.Key, func(device market.ID) {
-				if x.model == demoCamera {
+				if x.model == demoCameraModel {
 					serve(&x, device)
 				}
 			})
@@ -136,10 +136,10 @@ func (t *demoTown) chooseSensors(ctx context.Context) (sensors []demoSensor, hir
 // run completed.
 func (t *demoTown) setUpParty(ctx context.Context, p *demoParty, org uint32) (err error) {
 	o := portal.Opening{Portal: t.url, Tokens: p.tokens}
-	if o.Registrar, err = demoKey(t.keysDir, "registrar"); err != nil {
+	if o.Registrar, err = loadOrCreateDemoKey(t.keysDir, "registrar"); err != nil {
 		return err
 	}
-	if o.Key, err = demoKey(t.keysDir, p.name); err != nil {
+	if o.Key, err = loadOrCreateDemoKey(t.keysDir, p.name); err != nil {
 		return err
 	}
 	p.User = portal.User{Portal: t.url, Key: o.Key}

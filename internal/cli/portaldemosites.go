@@ -16,31 +16,31 @@ import (
 )
 
 const (
-	// demoSitesFile stores the number of sites. The hub's genesis has the tokens to back exactly that many sites.
-	demoSitesFile = "sites"
+	// demoSiteCountFile stores the number of sites. The hub's genesis has the tokens to back exactly that many sites.
+	demoSiteCountFile = "sites"
 	// demoTokenSupply is the total token supply of a genesis from founders.Trial.
 	demoTokenSupply = 1_000_000
 )
 
-// sitesFlag is the number of a demo's sites, or 0 if the flag is omitted.
-type sitesFlag int
+// siteCountFlag is the number of a demo's sites, or 0 if the flag is omitted.
+type siteCountFlag int
 
-func (s *sitesFlag) Type() string   { return "int" }
-func (s *sitesFlag) String() string { return strconv.Itoa(int(*s)) }
+func (s *siteCountFlag) Type() string   { return "int" }
+func (s *siteCountFlag) String() string { return strconv.Itoa(int(*s)) }
 
-func (s *sitesFlag) Set(text string) error {
+func (s *siteCountFlag) Set(text string) error {
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 2 || n > 8 {
 		return errors.New("a demo can have 2 to 8 sites")
 	}
-	*s = sitesFlag(n)
+	*s = siteCountFlag(n)
 	return nil
 }
 
 // loadFromExistingDemo sets the flag to the number of sites of an existing demo. It fails if the flag specifies a
 // different number.
-func (s *sitesFlag) loadFromExistingDemo(dir string) error {
-	requested, path := *s, filepath.Join(dir, demoSitesFile)
+func (s *siteCountFlag) loadFromExistingDemo(dir string) error {
+	requested, path := *s, filepath.Join(dir, demoSiteCountFile)
 	if _, err := os.Stat(filepath.Join(dir, founding.Name)); err == nil {
 		*s = 0
 	} else if text, err := os.ReadFile(path); err == nil {
@@ -57,10 +57,10 @@ func (s *sitesFlag) loadFromExistingDemo(dir string) error {
 
 // planDemoLedgers checks the flags before any file is written. It returns one ledger, or the sites and then their hub.
 func planDemoLedgers(c *common, lan *demoLAN, dir string, flags demoFlags) ([]*demoLedger, error) {
-	if err := flags.sites.loadFromExistingDemo(dir); err != nil {
+	if err := flags.siteCount.loadFromExistingDemo(dir); err != nil {
 		return nil, usageError{err}
 	}
-	sites := int(flags.sites)
+	sites := int(flags.siteCount)
 	if sites == 0 {
 		l, err := planDemoLedger(c, lan, dir, flags)
 		return []*demoLedger{l}, err
@@ -82,7 +82,7 @@ func planDemoLedgers(c *common, lan *demoLAN, dir string, flags demoFlags) ([]*d
 		if err != nil {
 			return nil, err
 		}
-		l.backingTokens, l.portal.Listen, l.portal.Logger = backing, address, l.portal.Logger.With("ledger", name)
+		l.backingTokens, l.portalOptions.Listen, l.portalOptions.Logger = backing, address, l.portalOptions.Logger.With("ledger", name)
 		ledgers = append(ledgers, l)
 	}
 	return ledgers, nil

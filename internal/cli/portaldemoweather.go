@@ -49,14 +49,14 @@ func (t *demoTown) runWeatherStation(ctx context.Context, maker [32]byte) error 
 	go func() { _ = server.Serve(upstream) }() // if this server fails, the device reports the failure
 	both, ctx := errgroup.WithContext(ctx)
 	d := portal.Device{
-		Portal: t.url, Key: h.Key, Maker: &maker, Owner: h.Owner, Model: demoThermometer.Model, Title: "Weather station",
+		Portal: t.url, Key: h.Key, Maker: &maker, Owner: h.Owner, Model: demoThermometerModel.Model, Title: "Weather station",
 		Lat: 52518, Lon: 13411, Promises: filepath.Join(t.keysDir, "weather-station.promises"), Logger: t.log,
-		Listen: net.JoinHostPort(t.lan.host(), "0"), Upstream: "http://" + upstream.Addr().String(),
+		Listen: net.JoinHostPort(t.lan.listenHost(), "0"), Upstream: "http://" + upstream.Addr().String(),
 		Routes: fmt.Sprintf("GET /forecast=%d,GET /status=free", demoForecastPrice),
 	}
 	d.Ready = func(id market.ID) {
 		if !t.c.quiet {
-			fmt.Fprintf(t.c.err, "Buy a forecast from the weather station:\n  %s\n", t.forecastCommand(id))
+			fmt.Fprintf(t.c.err, "Buy a forecast from the weather station:\n  %s\n", t.buyForecastCommandLine(id))
 		}
 		farm := &demoFarm{demoTown: t, device: id, stationAccount: station, stationOwnerKey: h.Owner}
 		both.Go(nonFatalTask(ctx, t.log, "the farm controller", farm.run))
@@ -73,7 +73,7 @@ func demoWeatherService() http.Handler {
 		at := time.Now().UTC().Add(time.Hour).Truncate(time.Minute)
 		hours := float64(at.Unix()) / 3600
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(fields{
+		_ = json.NewEncoder(w).Encode(jsonFields{
 			"time": at, "simulated": true, "celsius": math.Round(120-50*math.Cos((hours-3)*math.Pi/12)) / 10,
 			"rainPercent": math.Round(45 + 40*math.Sin(hours)),
 		})
@@ -81,9 +81,9 @@ func demoWeatherService() http.Handler {
 	return mux
 }
 
-// forecastCommand returns a shell command that buys one forecast. The key's path is absolute, so the command works in
-// any directory.
-func (t *demoTown) forecastCommand(device market.ID) string {
+// buyForecastCommandLine returns a shell command that buys one forecast. The key's path is absolute, so the command
+// works in any directory.
+func (t *demoTown) buyForecastCommandLine(device market.ID) string {
 	key := filepath.Join(t.keysDir, "bob"+founders.KeySuffix)
 	if absolute, err := filepath.Abs(key); err == nil {
 		key = absolute

@@ -35,7 +35,7 @@ func checkDemoForecasts(t *testing.T, url, keys string, started time.Time) {
 		return bought
 	})
 	h := demoWeatherStation(t, keys)
-	script := `edgebft() { "$0" "$@"; }; ` + f.forecastCommand(h.ID())
+	script := `edgebft() { "$0" "$@"; }; ` + f.buyForecastCommandLine(h.ID())
 	out, err := testenv.Command(t, "sh", "-c", script, binary(t)).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Contains(t, string(out), "Price 2, via 127.0.0.1:")
@@ -52,14 +52,14 @@ func checkDemoForecasts(t *testing.T, url, keys string, started time.Time) {
 	}
 	require.NoError(t, client.New(url).Get(ctx, fmt.Sprint("/v1/accounts/", f.account.Number), &funds))
 	require.Equal(t, demoDeposit+demoFeeReserve, funds.Balance)
-	require.NoError(t, f.buy(ctx), "on a new channel, which the next run resumes")
+	require.NoError(t, f.buyForecast(ctx), "on a new channel, which the next run resumes")
 }
 
 func TestDemoForecastCommandQuotesPaths(t *testing.T) {
 	lan := &demoLAN{leafCert: new(x509.Certificate), certFile: "/my demo/lan.crt"}
 	town := demoTown{lan: lan, keysDir: "/bob's $demo", url: "https://[::1]:8080"}
 	require.Equal(t, `SSL_CERT_FILE='/my demo/lan.crt' edgebft portal call 00000000000000000000000000000000/forecast `+
-		`--portal 'https://[::1]:8080' --key '/bob'\''s $demo/bob.key'`, town.forecastCommand(market.ID{}))
+		`--portal 'https://[::1]:8080' --key '/bob'\''s $demo/bob.key'`, town.buyForecastCommandLine(market.ID{}))
 }
 
 func TestDemoFarmPrunesOnlyOldPayments(t *testing.T) {

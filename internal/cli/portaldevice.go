@@ -45,7 +45,7 @@ func (maxFeeFlag) Set(s string) error {
 	return nil
 }
 
-const sourceUsage = "source MQTT topic: mqtt://HOST:1883/TOPIC; append #FIELD.FIELD or #FIELD.INDEX for JSON " +
+const sourceFlagUsage = "source MQTT topic: mqtt://HOST:1883/TOPIC; append #FIELD.FIELD or #FIELD.INDEX for JSON " +
 	"messages (default: simulated readings)"
 
 func portalDeviceCommand(c *common) *cobra.Command {
@@ -81,7 +81,7 @@ apply to one run. See docs/marketplace/paid-calls.md.`,
 		"price of a path and everything below it, as '[METHOD ]PATH=PRICE'; PRICE is a number, free or owner")
 	f.StringVar(&d.Listen, "listen", "", "address for direct connections from payers, such as :8443")
 	f.StringVar(&d.Advertise, "advertise", "", "HOST:PORT that payers dial, if it differs from this machine's address")
-	f.StringVar(&d.From, "from", "", sourceUsage)
+	f.StringVar(&d.From, "from", "", sourceFlagUsage)
 	f.DurationVar(&d.Term, "term", 0, "duration of access that an auction sells; 0 keeps the current term")
 	f.DurationVar(&d.Window, "min-bidding", 0, "minimum bidding time in auctions; 0 keeps the current time")
 	gateway := f.Uint64("gateway", 0, "account that may append the device's readings to the ledger; 0 dismisses it")
@@ -106,7 +106,7 @@ apply to one run. See docs/marketplace/paid-calls.md.`,
 		d.Certificate, d.Attributes = h.Certificate, h.Attributes
 		d.Promises = promisesFile(d.Promises, args[0])
 		d.Logger = slog.New(slog.NewTextHandler(c.err, nil))
-		d.Ready = func(id market.ID) { _ = c.printResult(fields{"device": fmt.Sprintf("%x", id)}, "%x\n", id) }
+		d.Ready = func(id market.ID) { _ = c.printResult(jsonFields{"device": fmt.Sprintf("%x", id)}, "%x\n", id) }
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		return portalExitError(d.Run(ctx))

@@ -96,7 +96,7 @@ it.`,
 		code, err := r.Invitation(cmd.Context(), *validity, *tokens)
 		if err == nil {
 			link := invitationLink(r.Portal, code)
-			err = c.printResult(fields{"link": link, "invitation": code, "tokens": fmt.Sprint(*tokens)}, "%s\n", link)
+			err = c.printResult(jsonFields{"link": link, "invitation": code, "tokens": fmt.Sprint(*tokens)}, "%s\n", link)
 		}
 		return err
 	}
@@ -133,7 +133,7 @@ after a restart.`,
 		r.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		r.Ready = func() {
 			r.Logger.Info("accepting invitations", "portal", r.Portal)
-			_ = c.printResult(fields{"portal": r.Portal, "guests": r.Guests}, "")
+			_ = c.printResult(jsonFields{"portal": r.Portal, "guests": r.Guests}, "")
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()

@@ -69,7 +69,7 @@ when the period that the owner already has ends.`,
 		if terms.Price == 0 {
 			return usageError{errors.New("--price must be at least 1")}
 		}
-		d, err := registeredDevice(ctx, maker.Portal, args[0])
+		d, err := lookUpDevice(ctx, maker.Portal, args[0])
 		if err != nil {
 			return err
 		}
@@ -80,7 +80,7 @@ when the period that the owner already has ends.`,
 		if err := writeFeatureOffer(args[2], offer); err != nil {
 			return err
 		}
-		return c.printResult(fields{"file": args[2], "owner": fmt.Sprint(d.Owner), "until": fmt.Sprint(offer.Until)},
+		return c.printResult(jsonFields{"file": args[2], "owner": fmt.Sprint(d.Owner), "until": fmt.Sprint(offer.Until)},
 			"send %s to the owner, account %d, who accepts it with portal feature buy\n", args[2], d.Owner)
 	}))
 }
@@ -114,7 +114,7 @@ offer in FILE. Rerunning the command never pays twice.`,
 		if err != nil {
 			return err
 		}
-		out := fields{
+		out := jsonFields{
 			"device": offer.Device, "feature": offer.Feature, "paid": fmt.Sprint(paid), "until": fmt.Sprint(offer.Until),
 		}
 		if paid == 0 {
@@ -140,7 +140,7 @@ it is locked. After any other code, the state is unknown.`,
 		if err != nil {
 			return err
 		}
-		out := fields{"unlocked": f.Unlocked(), "until": fmt.Sprint(f.Expiry()), "time": fmt.Sprint(f.Now)}
+		out := jsonFields{"unlocked": f.Unlocked(), "until": fmt.Sprint(f.Expiry()), "time": fmt.Sprint(f.Now)}
 		if !f.Unlocked() {
 			return c.reportNegativeResult(out, "feature %d is %v", number, f)
 		}

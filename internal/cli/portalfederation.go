@@ -108,7 +108,7 @@ func federationPaymentsCommand(c *common) *cobra.Command {
 	}
 	key := cmd.Flags().String("key", defaultKeyFile, "private key file of your account; not needed with ACCOUNT")
 	return withPortalClient(cmd, func(ctx context.Context, portal *client.Client, args []string) error {
-		account, err := accountArgument(ctx, portal, args, *key)
+		account, err := resolveAccountArg(ctx, portal, args, *key)
 		if err != nil {
 			return err
 		}
@@ -116,7 +116,7 @@ func federationPaymentsCommand(c *common) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return c.printResult(fields{"payments": list}, "%s",
+		return c.printResult(jsonFields{"payments": list}, "%s",
 			tabulate("state\ttokens\tchain\tsender\tnonce\trecipient\treason", list,
 				func(p fedapi.RemotePayment) string {
 					return fmt.Sprintf("%s\t%d\t%d\t%d\t%d\t%.16s...\t%s",
@@ -125,9 +125,9 @@ func federationPaymentsCommand(c *common) *cobra.Command {
 	})
 }
 
-// accountArgument returns the account number given in args or, if there is none, the account that belongs to the key
+// resolveAccountArg returns the account number given in args or, if there is none, the account that belongs to the key
 // file.
-func accountArgument(ctx context.Context, portal *client.Client, args []string, key string) (uint64, error) {
+func resolveAccountArg(ctx context.Context, portal *client.Client, args []string, key string) (uint64, error) {
 	if len(args) > 0 {
 		return parsePositiveArg(args[0], "account number")
 	}
@@ -156,13 +156,13 @@ func federationStatusCommand(c *common) *cobra.Command {
 			text += "uplink       " + strings.TrimSuffix(u.State+": "+u.Problem, ": ") + "\n"
 		}
 		if len(f.Peers) > 0 {
-			text += "\n" + tabulate("peer\tstate\tsent\treceived\tbacklog\tbacking\tunclaimed", f.Peers, peerRow)
+			text += "\n" + tabulate("peer\tstate\tsent\treceived\tbacklog\tbacking\tunclaimed", f.Peers, formatPeerRow)
 		}
 		return c.printResult(f, "%s", text)
 	})
 }
 
-func peerRow(p fedapi.Peer) string {
+func formatPeerRow(p fedapi.Peer) string {
 	state := "open"
 	if p.Former {
 		state = "frozen by a restore"
@@ -186,7 +186,7 @@ func federationBacklogCommand(c *common) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return c.printResult(fields{"backlog": list}, "%s", tabulate("number\ttokens\tfrom\tsender\tto\trecipient\treturn", list,
+		return c.printResult(jsonFields{"backlog": list}, "%s", tabulate("number\ttokens\tfrom\tsender\tto\trecipient\treturn", list,
 			func(p fedapi.Packet) string {
 				return fmt.Sprintf("%d\t%d\t%d\t%d\t%d\t%s\t%s",
 					p.Number, p.Amount, p.From, p.Sender, p.To, p.Key, cmp.Or(p.Reason, "-"))

@@ -31,7 +31,7 @@ func (a *approval) submitTerms(ctx context.Context, t *market.SiteOpen, done str
 	if !a.quiet {
 		fmt.Fprintf(a.err, "terms: hub %d backs site %d with %d tokens\n", t.Hub, t.Site, t.Backing)
 	}
-	return a.submit(ctx, t, fields{"hub": t.Hub, "site": t.Site, "backing": fmt.Sprint(t.Backing)}, done)
+	return a.submit(ctx, t, jsonFields{"hub": t.Hub, "site": t.Site, "backing": fmt.Sprint(t.Backing)}, done)
 }
 
 func federationJoinCommand(c *common) *cobra.Command {
@@ -91,7 +91,7 @@ tokens of the site.`,
 		if err != nil {
 			return err
 		}
-		site, err := siteIdentity(ctx, args[0])
+		site, err := loadSiteIdentity(ctx, args[0])
 		if err != nil {
 			return err
 		}
@@ -108,7 +108,7 @@ tokens of the site.`,
 	})
 }
 
-func siteIdentity(ctx context.Context, source string) (*fedapi.LedgerIdentity, error) {
+func loadSiteIdentity(ctx context.Context, source string) (*fedapi.LedgerIdentity, error) {
 	if strings.Contains(source, "://") {
 		return fedclient.Identity(ctx, client.New(source))
 	}
@@ -146,7 +146,7 @@ At the hub, the site's backing becomes unclaimed money. Unacknowledged payments 
 			fmt.Fprintf(c.err, "warning: chain %d has a backlog of %d; see edgebft portal federation backlog\n",
 				chain, peer.Backlog)
 		}
-		return a.submit(ctx, &market.PeerFreeze{Peer: chain}, fields{"peer": chain}, fmt.Sprintf("chain %d is frozen", chain))
+		return a.submit(ctx, &market.PeerFreeze{Peer: chain}, jsonFields{"peer": chain}, fmt.Sprintf("chain %d is frozen", chain))
 	})
 }
 
@@ -171,7 +171,7 @@ func federationPayoutCommand(c *common) *cobra.Command {
 		if err := fedclient.CheckPayout(ctx, a.portal, payout); err != nil {
 			return err
 		}
-		return a.submit(ctx, payout, fields{"peer": peer, "to": fmt.Sprint(to), "amount": fmt.Sprint(amount)},
+		return a.submit(ctx, payout, jsonFields{"peer": peer, "to": fmt.Sprint(to), "amount": fmt.Sprint(amount)},
 			fmt.Sprintf("paid %d unclaimed tokens of chain %d to account %d", amount, peer, to))
 	})
 }

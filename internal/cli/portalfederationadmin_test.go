@@ -21,12 +21,12 @@ func TestSiteIdentityReadsWindowsEncodings(t *testing.T) {
 		data, err := e.NewEncoder().Bytes([]byte("{\"chain\": 7}\r\n"))
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(file, data, 0o600))
-		identity, err := siteIdentity(t.Context(), file)
+		identity, err := loadSiteIdentity(t.Context(), file)
 		require.NoError(t, err, e)
 		require.EqualValues(t, 7, identity.Chain)
 
 		require.NoError(t, os.WriteFile(file, data[:len(data)/2], 0o600))
-		_, err = siteIdentity(t.Context(), file)
+		_, err = loadSiteIdentity(t.Context(), file)
 		require.ErrorContains(t, err, "is not the output of")
 	}
 }

@@ -30,8 +30,8 @@ func portalFirmwareCommand(c *common) *cobra.Command {
 	return cmd
 }
 
-// registeredDevice looks up a device by its ID, public key or key file.
-func registeredDevice(ctx context.Context, url, text string) (*software.Device, error) {
+// lookUpDevice looks up a device by its ID, public key or key file.
+func lookUpDevice(ctx context.Context, url, text string) (*software.Device, error) {
 	if id, err := portal.ParseID(text); err == nil {
 		return software.DeviceByID(ctx, client.New(url), id)
 	}
@@ -52,7 +52,7 @@ func withRegisteredDevice(cmd *cobra.Command, run func(context.Context, *softwar
 	var url string
 	addPortalFlags(cmd.Flags(), &url)
 	return withInterruptibleAction(cmd, failIfInterrupted(func(ctx context.Context, args []string) error {
-		d, err := registeredDevice(ctx, url, args[0])
+		d, err := lookUpDevice(ctx, url, args[0])
 		if err != nil {
 			return err
 		}
@@ -109,7 +109,7 @@ any web server. The release replaces all earlier releases for the model. Rerunni
 			return err
 		}
 		file := filepath.Join(p.Dir, r.Name())
-		return c.printResult(fields{"latest": r, "file": file}, "version %d is published as %s\n", r.Version, file)
+		return c.printResult(jsonFields{"latest": r, "file": file}, "version %d is published as %s\n", r.Version, file)
 	}))
 }
 
@@ -136,7 +136,7 @@ needs no update.`,
 			*installed = confirmed.Version
 		}
 		r, err := d.Fetch(ctx, *source, args[1], *installed)
-		out := fields{"latest": r, "update": r.Version > *installed}
+		out := jsonFields{"latest": r, "update": r.Version > *installed}
 		switch {
 		case err != nil:
 			return err
@@ -149,7 +149,7 @@ needs no update.`,
 	})
 }
 
-// reportNegativeResult ends a command that asks a yes-or-no question with the answer "no". It prints v if --json is
+// reportNegativeResult reports the answer "no" for a command that checks a yes-or-no question. It prints v if --json is
 // set, and returns an error with the code exit.Liveness, so that scripts can distinguish this answer from a failure.
 func (c *common) reportNegativeResult(v any, format string, args ...any) error {
 	return cmp.Or(c.printResult(v, ""), exit.Errorf(exit.Liveness, format, args...))
@@ -171,7 +171,7 @@ The device needs an account, which "portal register" opens. Rerunning the comman
 		if err != nil {
 			return err
 		}
-		return c.printResult(fields{"installed": r}, "version %d is confirmed\n", r.Version)
+		return c.printResult(jsonFields{"installed": r}, "version %d is confirmed\n", r.Version)
 	})
 }
 
@@ -190,7 +190,7 @@ func portalFirmwareShow(c *common) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return c.printResult(fields{"model": d.Model, "installed": installed, "latest": latest},
+		return c.printResult(jsonFields{"model": d.Model, "installed": installed, "latest": latest},
 			"model      %x\ninstalled  %s\nlatest     %s\n", d.Model, firmwareText(installed), firmwareText(latest))
 	})
 }

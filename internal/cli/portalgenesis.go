@@ -25,7 +25,7 @@ the file's SHA-256 ("show").`,
 		Use: "new DIR", Short: "generate a test genesis with a key file for every party", Args: cobra.ExactArgs(1),
 		Example: "  edgebft portal genesis new shop",
 		RunE: func(_ *cobra.Command, args []string) error {
-			return lab.GenesisNewWithBacking(c.io(), args[0], validators, uint8(rules), backing)
+			return lab.GenesisNewWithBacking(c.labIO(), args[0], validators, uint8(rules), backing)
 		},
 	}
 	create.Flags().IntVar(&validators, "validators", validators, "number of validators")
@@ -35,7 +35,7 @@ the file's SHA-256 ("show").`,
 		Use: "describe [FILE]", Short: "write a marketplace description template", Args: cobra.MaximumNArgs(1),
 		Long: `Writes a marketplace description template with a new chain id. FILE defaults to founders.yaml.`,
 		RunE: func(_ *cobra.Command, args []string) error {
-			return lab.GenesisDescribe(c.io(), append(args, "founders.yaml")[0])
+			return lab.GenesisDescribe(c.labIO(), append(args, "founders.yaml")[0])
 		},
 	}
 	var e lab.EntryOptions
@@ -46,7 +46,7 @@ not secret.`,
 		Example: "  edgebft portal genesis entry north.key north.yaml --chain 2971215073 --name north --validator",
 		RunE: func(_ *cobra.Command, args []string) error {
 			e.Key, e.Out = args[0], args[1]
-			return lab.GenesisEntry(c.io(), e)
+			return lab.GenesisEntry(c.labIO(), e)
 		},
 	}
 	f := entry.Flags()
@@ -59,13 +59,13 @@ not secret.`,
 		Use: "collect DESCRIPTION ENTRY...", Short: "build the genesis file from the description and all entries", Args: cobra.MinimumNArgs(2),
 		Example: "  edgebft portal genesis collect founders.yaml entries/*.yaml",
 		RunE: func(_ *cobra.Command, args []string) error {
-			return lab.GenesisCollect(c.io(), args[0], args[1:], out)
+			return lab.GenesisCollect(c.labIO(), args[0], args[1:], out)
 		},
 	}
 	collect.Flags().StringVar(&out, "out", out, "file to write")
 	show := &cobra.Command{
 		Use: "show FILE", Short: "validate a genesis file and print its SHA-256", Args: cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error { return lab.GenesisShow(c.io(), args[0]) },
+		RunE: func(_ *cobra.Command, args []string) error { return lab.GenesisShow(c.labIO(), args[0]) },
 	}
 	cmd.AddCommand(create, describe, entry, collect, show)
 	return cmd

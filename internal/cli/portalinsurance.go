@@ -66,7 +66,7 @@ key; the device needs its own account ("portal account open").`,
 		if err != nil {
 			return err
 		}
-		return c.printResult(fields{"reading": fmt.Sprint(number)}, "reading %d is in the ledger\n", number)
+		return c.printResult(jsonFields{"reading": fmt.Sprint(number)}, "reading %d is in the ledger\n", number)
 	})
 	cmd.AddCommand(open, show, pay, end, report)
 	return cmd
@@ -84,7 +84,7 @@ func policyAction(c *common, run func(context.Context, market.ID) (portal.Cover,
 		if err != nil {
 			return err
 		}
-		return c.printResult(fields{
+		return c.printResult(jsonFields{
 			"cover": fmt.Sprintf("%x", x.ID), "state": x.State, "device": x.Device, "gateway": fmt.Sprint(x.Gateway),
 			"insurer": fmt.Sprint(x.Insurer), "insured": fmt.Sprint(x.Insured), "unit": x.Unit,
 			"threshold": fmt.Sprint(x.Threshold), "sum": fmt.Sprint(x.Sum), "minutePrice": fmt.Sprint(x.MinutePrice),

@@ -29,11 +29,11 @@ func portalKeyCommand(c *common) *cobra.Command {
 		Long: `Writes a random 32-byte seed to a new file that only you can read (default: ` + defaultKeyFile + `) and prints the public key.
 Anyone who has the file controls the account, and a lost key cannot be recovered. Keep a secure backup.`,
 		Example: "  edgebft portal key new north.key",
-		RunE:    func(_ *cobra.Command, args []string) error { return lab.KeyNew(c.io(), path(args)) },
+		RunE:    func(_ *cobra.Command, args []string) error { return lab.KeyNew(c.labIO(), path(args)) },
 	}
 	show := &cobra.Command{
 		Use: "show [FILE]", Short: "print the public key of a key file", Args: cobra.MaximumNArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error { return lab.KeyShow(c.io(), path(args)) },
+		RunE: func(_ *cobra.Command, args []string) error { return lab.KeyShow(c.labIO(), path(args)) },
 	}
 	cmd.AddCommand(create, show, keyReplaceCommand(c))
 	return cmd
@@ -67,7 +67,7 @@ command needs rules version 6 or later, and never changes a key file. Rerun it a
 		}); err != nil {
 			return err
 		}
-		return finishRekey(ctx, c, next, fields{"device": fmt.Sprintf("%x", device), "file": args[1]},
+		return finishRekey(ctx, c, next, jsonFields{"device": fmt.Sprintf("%x", device), "file": args[1]},
 			fmt.Sprintf("Device %x has the key in %s.\n%s\n", device, args[1], keyReplacementHelp))
 	})
 }

@@ -38,7 +38,7 @@ func portalMakerModel(c *common) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return c.printResult(fields{"model": fmt.Sprintf("%x", id)}, "%x\n", id)
+		return c.printResult(jsonFields{"model": fmt.Sprintf("%x", id)}, "%x\n", id)
 	})
 }
 
@@ -71,7 +71,7 @@ no fee. Whoever has both the certificate and the device's private key can regist
 			return err
 		}
 		id := market.DeviceID(key)
-		return c.printResult(fields{"device": fmt.Sprintf("%x", id), "file": args[1]}, "%x\n", id)
+		return c.printResult(jsonFields{"device": fmt.Sprintf("%x", id), "file": args[1]}, "%x\n", id)
 	})
 }
 

@@ -47,7 +47,7 @@ interrupted and resumes after a restart. The account needs the market_operator r
 		}
 		s.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		s.Opened = func(slot uint64, gate time.Time) {
-			_ = c.printResult(fields{"market": s.Market, "slot": fmt.Sprint(slot), "gate": gate.UTC()},
+			_ = c.printResult(jsonFields{"market": s.Market, "slot": fmt.Sprint(slot), "gate": gate.UTC()},
 				"slot %d takes orders until %s\n", slot, gate.Format(time.TimeOnly))
 		}
 		return s.Run(ctx)
@@ -109,7 +109,7 @@ belongs to a device that trades on behalf of its owner's account; add --maker to
 		}
 		m.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		if !c.json {
-			m.Told = c.line
+			m.Told = c.printLine
 		} else {
 			m.OnTrade = func(t portal.EnergyTrade) { _ = json.NewEncoder(c.out).Encode(t) }
 		}

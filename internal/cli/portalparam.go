@@ -34,7 +34,7 @@ current height as "position", which counts transactions.`,
 		if err := checkParamChange(ctx, a.portal, change); err != nil {
 			return err
 		}
-		out := fields{"param": change.Key.String(), "value": fmt.Sprint(change.Value), "height": fmt.Sprint(change.EffectiveAt)}
+		out := jsonFields{"param": change.Key.String(), "value": fmt.Sprint(change.Value), "height": fmt.Sprint(change.EffectiveAt)}
 		return a.submit(ctx, &change, out, fmt.Sprintf("%s is %d from operation %d on", change.Key, change.Value, change.EffectiveAt))
 	})
 }

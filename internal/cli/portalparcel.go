@@ -57,7 +57,7 @@ shipping document, which you got from your seller and keep in the directory of -
 		}
 		r := &parcelReport{c: c, streamsJSON: stream}
 		if t.OnEvent = r.add; !c.json {
-			t.Told = c.line
+			t.Told = c.printLine
 		}
 		return r
 	}
@@ -175,7 +175,7 @@ also locked, and is forfeited without delivery.`,
 }
 
 func printParcelOrder(c *common, e *portal.Escrow, o *portal.ParcelOrder) error {
-	err := c.printResult(fields{
+	err := c.printResult(jsonFields{
 		"parcel": fmt.Sprintf("%x", o.Parcel), "name": e.Parcel, "price": fmt.Sprint(e.Amount),
 		"payee": fmt.Sprint(o.Payee), "deposit": fmt.Sprint(o.Deposit), "deadline": o.Deadline.UTC(),
 	}, "%x\n", o.Parcel)

@@ -43,6 +43,6 @@ unless you name others. Rerun the command after an interruption.`,
 		if err != nil {
 			return err
 		}
-		return c.printResult(fields{"device": fmt.Sprintf("%x", id)}, "%x\n", id)
+		return c.printResult(jsonFields{"device": fmt.Sprintf("%x", id)}, "%x\n", id)
 	}))
 }

@@ -16,9 +16,9 @@ const replacedChannelsHelp = `
 A payment channel accepts the promises of the key that opened it, so that a new key voids no debt. The command starts
 settling the old key's channels, for one fee each, and prints what that key can spend until they close.`
 
-// finishRekey settles the payment channels that were opened with the replaced key, and prints the command's result
-// followed by those channels.
-func finishRekey(ctx context.Context, c *common, next portal.User, result fields, text string) error {
+// finishRekey settles the payment channels that were opened with the replaced key, and then prints the command's result
+// and a list of those channels.
+func finishRekey(ctx context.Context, c *common, next portal.User, result jsonFields, text string) error {
 	h := portal.AccountHolder{User: next}
 	channels, err := h.SettleReplacedChannels(ctx)
 	for _, ch := range channels {

@@ -120,7 +120,7 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 				scheme = "https"
 			}
 			address = netaddr.URL(scheme, address)
-			_ = c.printResult(fields{"url": address}, "%s\n", address)
+			_ = c.printResult(jsonFields{"url": address}, "%s\n", address)
 			notifySystemd()
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
@@ -241,7 +241,7 @@ DIR is a portal directory that no running portal uses. To create extra directori
 		if portalDir(args[0]) != args[0] {
 			return usageError{fmt.Errorf("%s is a cluster directory; pass one of its portal directories that is not served, such as %s", args[0], filepath.Join(args[0], deploy.PortalName(1)))}
 		}
-		o.Works = func(active bool) { _ = c.printResult(fields{"active": active}, "") }
+		o.Works = func(active bool) { _ = c.printResult(jsonFields{"active": active}, "") }
 		o.Dir, o.Catalog, o.Logger = args[0], node.CatalogOf(c.extensions), slog.New(slog.NewTextHandler(c.err, nil))
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()

@@ -20,8 +20,8 @@ import (
 
 // The strictest terms that providers accept by default.
 const (
-	defaultUptime    = 99.0
-	defaultMinPeriod = 500 * time.Millisecond
+	defaultUptimePercent = 99.0
+	defaultMinPeriod     = 500 * time.Millisecond
 )
 
 // withServicePartyFlags sets up a command for a service's client, provider or verifier. It adds the shared flags, the
@@ -54,7 +54,7 @@ func withServicePartyFlags(
 func portalServiceCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{Use: "service", Short: "hire cameras, sensors or providers, and watch or end such services"}
 	var s portal.Service
-	uptime := defaultUptime
+	uptime := defaultUptimePercent
 	post := &cobra.Command{
 		Use: "post [DEVICE]", Short: "request camera frames, or a device's readings at a verified uptime",
 		Args: cobra.MaximumNArgs(1),
@@ -82,7 +82,7 @@ and pay only for epochs that meet --uptime.`,
 	f.Uint16Var(&s.Resolution, "resolution", 0, "request camera frames of at least this height, such as 720")
 	f.DurationVar(&s.Delay, "delay", 0, "maximum time from the capture of a frame to its arrival (default: any)")
 	s.Mechanism = market.Uptime
-	f.Var((*methodFlag)(&s.Mechanism), "method", "verify frames by "+methodChoices)
+	f.Var((*mechanismFlag)(&s.Mechanism), "method", "verify frames by "+mechanismChoices)
 	f.Var((*districtFlag)(&s.District), "district", "area of a hired camera: south,west,north,east in degrees")
 	f.Uint8Var(&s.Quorum, "quorum", 0,
 		"minimum number of equal votes for a verdict, within the ledger's bounds "+
@@ -103,7 +103,7 @@ and pay only for epochs that meet --uptime.`,
 		if s.Resolution != 0 && s.IntervalOptional {
 			s.Interval = 2 * time.Second
 		} else if s.IntervalOptional {
-			s.Interval = defaultInterval(s.Epoch)
+			s.Interval = defaultReadingInterval(s.Epoch)
 		}
 		if err := s.Check(); err != nil {
 			return usageError{err}
@@ -134,9 +134,9 @@ and pay only for epochs that meet --uptime.`,
 				"\"portal service end\" cancels the service\n", uptime)
 		}
 		short := func(d time.Duration) bool { return d != 0 && d < defaultMinPeriod }
-		if uptime > defaultUptime || short(s.Delay) || short(x.Interval) {
+		if uptime > defaultUptimePercent || short(s.Delay) || short(x.Interval) {
 			fmt.Fprintf(c.err, "warning: by default, providers decline an uptime above %v %% and a delay or interval "+
-				"below %v\n", defaultUptime, defaultMinPeriod)
+				"below %v\n", defaultUptimePercent, defaultMinPeriod)
 		}
 		unit, interval := "reading", x.Interval.String()
 		if s.Resolution != 0 {
@@ -150,9 +150,9 @@ and pay only for epochs that meet --uptime.`,
 				x.Deposit, x.HoldRate)
 		}
 		if x.Owner != 0 {
-			fmt.Fprint(c.err, nextSteps(&s, x.Owner))
+			fmt.Fprint(c.err, serviceNextSteps(&s, x.Owner))
 		}
-		return c.printResult(fields{
+		return c.printResult(jsonFields{
 			"service": fmt.Sprintf("%x", x.ID), "auditor": fmt.Sprint(x.Auditor), "budget": fmt.Sprint(x.Budget),
 			"intervalMs": fmt.Sprint(x.Interval.Milliseconds()),
 		}, "%x\n", x.ID)
@@ -160,8 +160,9 @@ and pay only for epochs that meet --uptime.`,
 	return cmd
 }
 
-// nextSteps lists the commands that other parties must run after a service is posted for another owner's device.
-func nextSteps(s *portal.Service, owner uint64) string {
+// serviceNextSteps lists the commands that other parties must run after a client posts a service for a device that it
+// does not own.
+func serviceNextSteps(s *portal.Service, owner uint64) string {
 	text := fmt.Sprintf(`the owner, account %d, accepts with "portal provide %x`, owner, s.Device)
 	if s.Resolution != 0 {
 		return fmt.Sprintf("%s --resolution %d\"\n", text, s.Resolution)
@@ -192,7 +193,7 @@ stays locked until the offer's epochs are settled, and longer after a failure: s
 	f.Var(priceFlag{&p.Price, &p.PricePer}, "price",
 		"price per time, such as 10/20s; a bare number buys an epoch, but at most an hour of a hired device")
 	f.Uint64Var(&p.Stake, "stake", 0, "stake per service; 0 means the stake that the client requires, up to ten times the price")
-	f.StringVar(&p.From, "from", "", sourceUsage)
+	f.StringVar(&p.From, "from", "", sourceFlagUsage)
 	f.Uint64Var(&p.Auditor, "auditor", 0, "offer only for services that name this auditor account")
 	f.StringVar(&p.Save, "save", "", "CSV file to append the published readings to; the ledger stores only their hashes")
 	f.Uint16Var(&p.Resolution, "resolution", 0, "provide camera frames of this height, such as 720")
@@ -200,7 +201,7 @@ stays locked until the offer's epochs are settled, and longer after a failure: s
 		"limit on your locked stake and the last day's losses (default: five services' stake)")
 	f.DurationVar(&p.MinDelay, "min-delay", defaultMinPeriod, "decline services that require a shorter delay")
 	f.DurationVar(&p.MinInterval, "min-interval", defaultMinPeriod, "decline services that require a shorter interval")
-	uptime := f.Float64("max-uptime", defaultUptime, "decline services that require a higher uptime, in percent")
+	uptime := f.Float64("max-uptime", defaultUptimePercent, "decline services that require a higher uptime, in percent")
 	frames := f.String("frames", "", "JPEG or PNG file that the camera replaces with each frame (default: simulated)")
 	return withServicePartyFlags(c, cmd, &p.Portal, &p.Key, &p.Device, func(cmd *cobra.Command) error {
 		if p.Price == 0 {
@@ -224,7 +225,7 @@ stays locked until the offer's epochs are settled, and longer after a failure: s
 		}
 		p.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		p.Judged = func(e portal.Epoch) {
-			_ = c.printResult(fields{
+			_ = c.printResult(jsonFields{
 				"service": fmt.Sprintf("%x", e.Service), "epoch": e.Epoch, "verdict": e.Verdict.String(),
 				"auditor": fmt.Sprint(e.Auditor), "uptimeBps": e.Uptime, "requiredBps": e.Wanted,
 				"earned": fmt.Sprint(e.Earned), "slashed": fmt.Sprint(e.Lost), "balance": fmt.Sprint(e.Balance),
@@ -249,7 +250,7 @@ organisation. Services that name another auditor are ignored. For camera service
 	cmd.Flags().DurationVar(&a.Slot, "interval", 500*time.Millisecond,
 		"time between two readings, for services that name no interval")
 	a.OnReport = func(r market.UptimeReport, provider uint64) {
-		_ = c.printResult(fields{
+		_ = c.printResult(jsonFields{
 			"service": fmt.Sprintf("%x", r.Service), "epoch": r.Epoch, "provider": fmt.Sprint(provider),
 			"upMs": fmt.Sprint(r.UpMS), "totalMs": fmt.Sprint(r.TotalMS),
 		}, "")

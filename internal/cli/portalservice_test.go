@@ -26,7 +26,7 @@ func TestUptimeManual(t *testing.T) {
 		_, call, found := strings.Cut(string(text), "\nedgebft portal "+command)
 		require.True(t, found, command)
 		call, _, _ = strings.Cut(call, "\n")
-		call = strings.NewReplacer("00112233445566778899aabbccddeeff", device, exampleService, service).Replace(call)
+		call = strings.NewReplacer("00112233445566778899aabbccddeeff", device, exampleServiceID, service).Replace(call)
 		return x.start(splitShellWords("portal " + command + call + " --portal " + url))
 	}
 	_, err = founders.DurableSeed(x.dir + "/plug.key")

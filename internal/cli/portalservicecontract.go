@@ -19,10 +19,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-const exampleService = "ffeeddccbbaa99887766554433221100"
+const exampleServiceID = "ffeeddccbbaa99887766554433221100"
 
-func verdictFields(v portal.ServiceVerdict) fields {
-	return fields{
+func verdictFields(v portal.ServiceVerdict) jsonFields {
+	return jsonFields{
 		"epoch": v.Epoch, "verdict": v.Verdict.String(), "provider": fmt.Sprint(v.Provider),
 		"paid": fmt.Sprint(v.Paid), "slashed": fmt.Sprint(v.Slashed), "reason": v.Reason,
 	}
@@ -71,7 +71,7 @@ func serviceShowCommand(c *common) *cobra.Command {
 	var x portal.ServiceContract
 	cmd := &cobra.Command{
 		Use: "show SERVICE", Short: "show a service's state, and its verdicts with their reasons", Args: cobra.ExactArgs(1),
-		Example: "  edgebft portal service show " + exampleService,
+		Example: "  edgebft portal service show " + exampleServiceID,
 	}
 	addPortalFlags(cmd.Flags(), &x.Portal)
 	return withInterruptibleAction(cmd, withIDArg(func(ctx context.Context, id market.ID) error {
@@ -80,11 +80,11 @@ func serviceShowCommand(c *common) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		verdicts := []fields{}
+		verdicts := []jsonFields{}
 		for _, v := range s.Verdicts {
 			verdicts = append(verdicts, verdictFields(v))
 		}
-		return c.printResult(fields{
+		return c.printResult(jsonFields{
 			"state": s.State, "client": fmt.Sprint(s.Client), "provider": fmt.Sprint(s.Provider),
 			"camera": fmt.Sprintf("%x", s.Camera), "budget": fmt.Sprint(s.Budget), "epoch": s.Epoch, "epochs": s.Epochs,
 			"offers": s.Offers, "voters": s.Voters, "quorum": s.Quorum, "notice": s.Notice, "verdicts": verdicts,
@@ -139,7 +139,7 @@ provider to provider until it ends. Saved images are named after their arrival t
 
 For another owner's sensor, it prints the readings and a login for other MQTT clients. It warns if an epoch was paid
 although nothing arrived.`,
-		Example: "  edgebft portal service watch " + exampleService + " --key bob.key --save frames",
+		Example: "  edgebft portal service watch " + exampleServiceID + " --key bob.key --save frames",
 		Args:    cobra.ExactArgs(1),
 	}
 	cmd.Flags().StringVar(&saver.dir, "save", "", "directory to save the images or readings.csv in")
@@ -159,18 +159,18 @@ although nothing arrived.`,
 		if err != nil || file == "" && saver.dir != "" {
 			return err
 		}
-		err = c.printResult(fields{
+		err = c.printResult(jsonFields{
 			"camera": fmt.Sprintf("%x", f.Camera), "arrived": f.Arrived, "resolution": f.Resolution,
 			"delayMs": f.Delay.Milliseconds(), "file": file,
 		}, "%s: %dp, delay %v\n", cmp.Or(file, fmt.Sprintf("frame from %x", f.Camera)), f.Resolution, f.Delay)
 		return counted(err)
 	}
 	x.OnReading = func(r portal.ServiceReading) error {
-		return counted(c.printResult(fields{"device": fmt.Sprintf("%x", r.Device), "arrived": r.Arrived, "value": r.Value},
+		return counted(c.printResult(jsonFields{"device": fmt.Sprintf("%x", r.Device), "arrived": r.Arrived, "value": r.Value},
 			"reading %q\n", r.Value))
 	}
 	x.OnAccess = func(b portal.Bought) error {
-		return c.printResult(fields{
+		return c.printResult(jsonFields{
 			"event": "access", "broker": b.Broker, "topic": b.Topic, "user": b.User, "password": b.Password,
 		}, "%x: %s\n  topic %s, user %s, password %s\n", b.Device, b.Broker, b.Topic, b.User, b.Password)
 	}
@@ -194,7 +194,7 @@ func serviceEndCommand(c *common) *cobra.Command {
 		Use: "end SERVICE", Short: "give notice as a service's client",
 		Long: `Ends the service after the running epoch, which is verified and paid as usual, or at once if it has not begun.
 The rest of the budget returns to your balance after the last verdict.`,
-		Example: "  edgebft portal service end " + exampleService + " --key bob.key",
+		Example: "  edgebft portal service end " + exampleServiceID + " --key bob.key",
 	}, (*portal.ServiceContract).End, "the service has ended", "the service ends with the running epoch, in ")
 }
 
@@ -203,7 +203,7 @@ func serviceLeaveCommand(c *common) *cobra.Command {
 		Use: "leave SERVICE", Short: "give notice as a service's provider or voter",
 		Long: `Withdraws your offer, or gives up your seat as a voter. The active provider is still verified and paid until
 the running epoch ends. Stop "portal verify" first, or it enrols again.`,
-		Example: "  edgebft portal service leave " + exampleService + " --key provider.key",
+		Example: "  edgebft portal service leave " + exampleServiceID + " --key provider.key",
 	}, (*portal.ServiceContract).Leave, `left the service; "portal stake show" lists when the stake unlocks`,
 		`notice given; keep "portal provide" running until the epoch ends, in `)
 }
@@ -227,6 +227,6 @@ func contractNoticeCommand(
 		if remaining > 0 {
 			text = later + (remaining.Truncate(time.Second) + time.Second).String()
 		}
-		return c.printResult(fields{"service": fmt.Sprintf("%x", id), "remainingMs": remaining.Milliseconds()}, "%s\n", text)
+		return c.printResult(jsonFields{"service": fmt.Sprintf("%x", id), "remainingMs": remaining.Milliseconds()}, "%s\n", text)
 	}))
 }

@@ -18,9 +18,9 @@ import (
 // smartPlugInterval is the reporting period of common smart plugs.
 const smartPlugInterval = 5 * time.Minute
 
-// defaultInterval returns the time between readings if --interval is omitted. An outage must be detectable within one
-// epoch, so short epochs need a shorter interval than smartPlugInterval.
-func defaultInterval(epoch time.Duration) time.Duration {
+// defaultReadingInterval returns the time between readings if --interval is omitted. An outage must be detectable
+// within one epoch, so short epochs need a shorter interval than smartPlugInterval.
+func defaultReadingInterval(epoch time.Duration) time.Duration {
 	if epoch >= 2*smartPlugInterval {
 		return smartPlugInterval
 	}

@@ -59,9 +59,9 @@ Prints the stake and when it unlocks.`
 func printStake(c *common, x portal.StakeStatus) error {
 	const layout = time.DateTime + " MST"
 	text := fmt.Sprintf("balance %d, free stake %d\n", x.Balance, x.Free)
-	offered, unbonding := []fields{}, []fields{}
+	offered, unbonding := []jsonFields{}, []jsonFields{}
 	for _, l := range x.Offered {
-		row, when := fields{"service": fmt.Sprintf("%x", l.Service), "amount": fmt.Sprint(l.Amount)}, "by a standing offer"
+		row, when := jsonFields{"service": fmt.Sprintf("%x", l.Service), "amount": fmt.Sprint(l.Amount)}, "by a standing offer"
 		if !l.Until.IsZero() {
 			row["until"], when = l.Until, "until "+l.Until.Format(layout)
 		}
@@ -69,10 +69,10 @@ func printStake(c *common, x portal.StakeStatus) error {
 		text += fmt.Sprintf("%d locked for service %x %s\n", l.Amount, l.Service, when)
 	}
 	for _, l := range x.Unbonding {
-		unbonding = append(unbonding, fields{"amount": fmt.Sprint(l.Amount), "until": l.Until})
+		unbonding = append(unbonding, jsonFields{"amount": fmt.Sprint(l.Amount), "until": l.Until})
 		text += fmt.Sprintf("%d return to the balance at %s\n", l.Amount, l.Until.Format(layout))
 	}
-	return c.printResult(fields{
+	return c.printResult(jsonFields{
 		"balance": fmt.Sprint(x.Balance), "free": fmt.Sprint(x.Free), "offered": offered, "unbonding": unbonding,
 	}, "%s", text)
 }

@@ -78,5 +78,5 @@ func requireFlags(cmd *cobra.Command, flags ...string) {
 	}
 }
 
-// line prints one line to standard output.
-func (c *common) line(text string) { fmt.Fprintln(c.out, text) }
+// printLine prints one line to standard output.
+func (c *common) printLine(text string) { fmt.Fprintln(c.out, text) }

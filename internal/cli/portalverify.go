@@ -12,27 +12,27 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-const methodChoices = "uptime, sampling, voting or attested (simulated)"
+const mechanismChoices = "uptime, sampling, voting or attested (simulated)"
 
-var methodNames = map[market.Mechanism]string{
+var mechanismNames = map[market.Mechanism]string{
 	market.Uptime: "uptime", market.Sampling: "sampling", market.Voting: "voting", market.TEE: "attested",
 }
 
-// methodFlag is a verification mechanism as a flag's value.
-type methodFlag market.Mechanism
+// mechanismFlag is a verification mechanism as a flag's value.
+type mechanismFlag market.Mechanism
 
-func (m *methodFlag) String() string { return methodNames[market.Mechanism(*m)] }
+func (m *mechanismFlag) String() string { return mechanismNames[market.Mechanism(*m)] }
 
-func (*methodFlag) Type() string { return "string" }
+func (*mechanismFlag) Type() string { return "string" }
 
-func (m *methodFlag) Set(text string) error {
-	for mechanism, name := range methodNames {
+func (m *mechanismFlag) Set(text string) error {
+	for mechanism, name := range mechanismNames {
 		if name == text {
-			*m = methodFlag(mechanism)
+			*m = mechanismFlag(mechanism)
 			return nil
 		}
 	}
-	return fmt.Errorf("choose %s", methodChoices)
+	return fmt.Errorf("choose %s", mechanismChoices)
 }
 
 func portalVerifyCommand(c *common) *cobra.Command {
@@ -51,7 +51,7 @@ Attestation is simulated: ordinary keys stand in for the enclave and its broker.
 		Example: "  edgebft portal verify --key auditor.key --method sampling",
 	}
 	f := cmd.Flags()
-	f.Var((*methodFlag)(&v.Mechanism), "method", "verify only by "+methodChoices)
+	f.Var((*mechanismFlag)(&v.Mechanism), "method", "verify only by "+mechanismChoices)
 	f.StringVar(&v.State, "state", "edgebft-verify.json", "file that stores the measurements of unsettled epochs")
 	f.Uint64Var(&v.MaxStake, "max-stake", 0, "limit on the stake of bonds and votes (default: enough for five services)")
 	f.Uint64Var(&v.MinFee, "min-fee", 0, "decline services with a lower fee per epoch")
@@ -59,8 +59,8 @@ Attestation is simulated: ordinary keys stand in for the enclave and its broker.
 	f.BoolVar(&v.KeepSeats, "stay", false, "stay enrolled after an interruption, for a quick restart")
 	broker := f.String("tee-broker", "", "private key file that certifies the simulated enclave (default: --key)")
 	v.OnReport = func(r portal.Verification) {
-		method := methodNames[r.Mechanism]
-		out := fields{
+		method := mechanismNames[r.Mechanism]
+		out := jsonFields{
 			"service": fmt.Sprintf("%x", r.Service), "epoch": r.Epoch, "provider": fmt.Sprint(r.Provider),
 			"method": method, "good": r.Good, "missing": r.Missing, "lowResolution": r.LowResolution, "late": r.Late,
 			"delayMs": r.DelayMS,

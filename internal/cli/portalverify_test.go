@@ -16,14 +16,14 @@ import (
 
 func TestServiceCommandsRejectBadInputBeforeConnecting(t *testing.T) {
 	dir := t.TempDir()
-	_, err := demoKey(dir, "user")
+	_, err := loadOrCreateDemoKey(dir, "user")
 	require.NoError(t, err)
 	for line, want := range map[string]string{
 		"service post ID --price 1 --resolution 700":                               "valid resolution",
 		"service post ID --price 1 --method voting":                                "add --resolution",
 		"service post ID --price 1 --resolution 720 --method sampling --uptime 90": "omit --uptime",
 		"provide ID --price 1 --frames frame.jpg":                                  "--resolution is missing",
-		"verify ID --method vote":                                                  methodChoices,
+		"verify ID --method vote":                                                  mechanismChoices,
 		"service post --price 1":                                                   "add --resolution",
 		"service post --district 52,13":                                            "south,west,north,east",
 		"service post --district 53,13,52,14":                                      "is empty",
@@ -66,6 +66,6 @@ func TestDefaultIntervalFitsTheEpoch(t *testing.T) {
 		time.Second: 500 * time.Millisecond, time.Minute: 5 * time.Second,
 		10 * time.Minute: 5 * time.Minute, 24 * time.Hour: 5 * time.Minute,
 	} {
-		require.Equal(t, want, defaultInterval(epoch), epoch)
+		require.Equal(t, want, defaultReadingInterval(epoch), epoch)
 	}
 }

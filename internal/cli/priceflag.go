@@ -13,16 +13,16 @@ import (
 
 // priceFlag is a number of tokens, optionally per unit of time: 10, 10/20s or 600/h.
 type priceFlag struct {
-	tokens *uint64
-	per    *time.Duration
+	tokens      *uint64
+	perDuration *time.Duration
 }
 
 func (priceFlag) Type() string { return "uint64" }
 
 func (f priceFlag) String() string {
 	text := strconv.FormatUint(*f.tokens, 10)
-	if *f.per != 0 {
-		text += "/" + f.per.String()
+	if *f.perDuration != 0 {
+		text += "/" + f.perDuration.String()
 	}
 	return text
 }
@@ -42,6 +42,6 @@ func (f priceFlag) Set(text string) error {
 			return errors.New("the slash must be followed by a duration, as in 10/20s or 600/h")
 		}
 	}
-	*f.tokens, *f.per = tokens, per
+	*f.tokens, *f.perDuration = tokens, per
 	return nil
 }

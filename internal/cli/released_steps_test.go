@@ -189,7 +189,7 @@ func marketSteps() []releasedStep {
 		{linePattern: `channel pay`, wantOutput: `(^\d{4}-.*\n){2}`},
 		{linePattern: `channel close`, after: func(r *pageRunner, _ *shellJob) { r.awaitResponse("/v1/accounts/13", `"balance":"49996"`) }},
 
-		{linePattern: `service post.*--district`, wantOutput: printedID, placeholder: exampleService},
+		{linePattern: `service post.*--district`, wantOutput: printedID, placeholder: exampleServiceID},
 		{linePattern: `service post --key`, after: func(r *pageRunner, j *shellJob) { r.expectVerdict(j, "pass|fail") }},
 		{linePattern: `service watch`, extraFlags: " --count 2"},
 		{linePattern: `service end`, after: (*pageRunner).postServiceForProviderCamera},

@@ -12,6 +12,6 @@ func replayCommand(c *common) *cobra.Command {
 	return &cobra.Command{
 		Use: "replay CELL", Short: "replay a recorded run and compare the traces", Args: cobra.ExactArgs(1),
 		Example: "  edgebft replay results/quickstart/cells/3f9c0a12b4de",
-		RunE:    func(cmd *cobra.Command, args []string) error { return lab.Replay(cmd.Context(), c.io(), args[0]) },
+		RunE:    func(cmd *cobra.Command, args []string) error { return lab.Replay(cmd.Context(), c.labIO(), args[0]) },
 	}
 }

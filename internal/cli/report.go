@@ -15,9 +15,9 @@ func reportCommand(c *common) *cobra.Command {
 		Use: "report DIR", Short: "write a self-contained HTML report, or ARTIFACT.md for artifact evaluation", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if artifact {
-				return lab.Artifact(c.io(), args[0])
+				return lab.Artifact(c.labIO(), args[0])
 			}
-			return lab.Report(c.io(), args[0], out, noJS)
+			return lab.Report(c.labIO(), args[0], out, noJS)
 		},
 	}
 	cmd.Flags().StringVarP(&out, "out", "o", "", "output file (default: DIR/report.html)")

@@ -37,7 +37,7 @@ if a comparable number is outside its tolerance or a claim fails.`,
 		o.IDs, o.Stop = args, new(chansync.SetOnce)
 		release := sweep.NotifyInterrupt(o.Stop)
 		defer release()
-		return lab.Papers(cmd.Context(), c.io(), o)
+		return lab.Papers(cmd.Context(), c.labIO(), o)
 	}
 	return cmd
 }

@@ -23,7 +23,7 @@ func rootCommand(c *common) *cobra.Command {
 			"  edgebft sweep quickstart\n  edgebft cluster up --protocol rbft\n  edgebft portal demo",
 		Version: lab.Program().String(),
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			cmd.SetContext(c.io().WithProgress(cmd.Context()))
+			cmd.SetContext(c.labIO().WithProgress(cmd.Context()))
 			return exit.Wrap(exit.Usage, cmp.Or(checkFlagMistakes(cmd.Flags(), c.err), checkPlatform(runtime.GOOS, cmd)))
 		},
 	}

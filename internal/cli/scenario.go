@@ -12,14 +12,14 @@ import (
 
 const sitesUsage = "sites of the topology or latency table to use, for example 'Paris,New York,Tokyo'"
 
-// shorthand is a flag that sets a scenario key.
-type shorthand struct{ flag, key, usage string }
+// shorthandFlag is a flag that sets a scenario key.
+type shorthandFlag struct{ flag, key, usage string }
 
 // addScenarioFlags adds --set and the shorthand flags for scenario keys. The returned function lists the overrides in
 // ascending precedence: shorthands, then --set.
-func addScenarioFlags(cmd *cobra.Command, extra ...shorthand) func() []string {
+func addScenarioFlags(cmd *cobra.Command, extra ...shorthandFlag) func() []string {
 	f := cmd.Flags()
-	keys := []shorthand{
+	keys := []shorthandFlag{
 		{"protocol", "protocol", "protocol name"},
 		{"f", "f", "number of faults to tolerate"},
 		{"n", "n", "number of replicas"},
@@ -54,12 +54,12 @@ func addScenarioFlags(cmd *cobra.Command, extra ...shorthand) func() []string {
 	}
 }
 
-// keyAnnotation is the name of the flag annotation that holds the scenario key set by that flag.
-const keyAnnotation = "scenario-key"
+// scenarioKeyAnnotation is the name of the flag annotation that holds the scenario key set by that flag.
+const scenarioKeyAnnotation = "scenario-key"
 
 // markShorthand records that a flag stands for --set key=VALUE.
 func markShorthand(f *pflag.FlagSet, name, key string) {
-	f.Lookup(name).Annotations = map[string][]string{keyAnnotation: {key}}
+	f.Lookup(name).Annotations = map[string][]string{scenarioKeyAnnotation: {key}}
 }
 
 // replaceKeysWithFlagNames rewrites an error message about an override, so that it mentions the shorthand flag that the
@@ -67,7 +67,7 @@ func markShorthand(f *pflag.FlagSet, name, key string) {
 func replaceKeysWithFlagNames(f *pflag.FlagSet, message string) string {
 	overrides, _ := f.GetStringArray("set") // not every command has --set
 	f.Visit(func(flag *pflag.Flag) {
-		for _, key := range flag.Annotations[keyAnnotation] {
+		for _, key := range flag.Annotations[scenarioKeyAnnotation] {
 			if !slices.ContainsFunc(overrides, func(o string) bool { return strings.HasPrefix(o, key+"=") }) {
 				message = strings.ReplaceAll(message, "--set "+key+"=", "--"+flag.Name+" ")
 			}

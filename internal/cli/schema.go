@@ -11,6 +11,6 @@ import (
 func schemaCommand(c *common) *cobra.Command {
 	return &cobra.Command{
 		Use: "schema scenario|suite|result|topology|choose|cluster|node|genesis|founders|entry", Short: "print the JSON Schema of a file format", Args: cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error { return lab.Schema(c.io(), args[0]) },
+		RunE: func(_ *cobra.Command, args []string) error { return lab.Schema(c.labIO(), args[0]) },
 	}
 }

@@ -18,23 +18,23 @@ func simCommand(c *common) *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 	}
 	parse := addSimFlags(cmd, &o,
-		shorthand{"devices", "devices", "number of devices; another name for --clients"},
-		shorthand{"radios", "radios", "number of radios that the devices share"},
-		shorthand{"portals", "portals", "number of portals, on the boards of the replicas; if omitted, direct clients"},
-		shorthand{"interval", "interval", "mean time between two transactions of one device; replaces --rate"})
+		shorthandFlag{"devices", "devices", "number of devices; another name for --clients"},
+		shorthandFlag{"radios", "radios", "number of radios that the devices share"},
+		shorthandFlag{"portals", "portals", "number of portals, on the boards of the replicas; if omitted, direct clients"},
+		shorthandFlag{"interval", "interval", "mean time between two transactions of one device; replaces --rate"})
 	cmd.MarkFlagsMutuallyExclusive("rate", "interval")
 	explain := cmd.Flags().Bool("explain", false, "split the mean latency into its causes, and rerun with each resource doubled to find the bottleneck")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if parse(args); *explain {
 			o.Set = append([]string{"explain=bottleneck"}, o.Set...)
 		}
-		return lab.Sim(cmd.Context(), c.io(), o)
+		return lab.Sim(cmd.Context(), c.labIO(), o)
 	}
 	return cmd
 }
 
 // addSimFlags defines the flags that describe one run. The returned function fills in o after the flags are parsed.
-func addSimFlags(cmd *cobra.Command, o *lab.SimOptions, extra ...shorthand) func(args []string) {
+func addSimFlags(cmd *cobra.Command, o *lab.SimOptions, extra ...shorthandFlag) func(args []string) {
 	set := addScenarioFlags(cmd, extra...)
 	cmd.MarkFlagsMutuallyExclusive("clients", "devices")
 	mode := cmd.Flags().String("mode", "", "sim (simulator), local (processes on this machine) or cluster (remote hosts)")

@@ -67,22 +67,22 @@ SUITE is the name of a built-in suite, "all", a suite file, or a results directo
 		o.Stop = new(chansync.SetOnce)
 		release := sweep.NotifyInterrupt(o.Stop)
 		defer release()
-		return lab.Sweep(cmd.Context(), c.io(), o)
+		return lab.Sweep(cmd.Context(), c.labIO(), o)
 	}
 	cmd.AddCommand(
 		&cobra.Command{Use: "status SUITE", Short: "show which cells of a suite are recorded, stale or missing", Args: cobra.ExactArgs(1), RunE: func(_ *cobra.Command, args []string) error {
 			o.Suite, o.Set = args[0], overrides()
-			return lab.SweepStatus(c.io(), o)
+			return lab.SweepStatus(c.labIO(), o)
 		}},
 		&cobra.Command{Use: "expand SUITE", Short: "print the cells of a suite as JSON", Args: cobra.ExactArgs(1), RunE: func(_ *cobra.Command, args []string) error {
 			o.Suite, o.Set = args[0], overrides()
-			return lab.SweepExpand(c.io(), o)
+			return lab.SweepExpand(c.labIO(), o)
 		}},
 		&cobra.Command{Use: "index DIR", Short: "rebuild index.csv and index.bench in a results directory", Args: cobra.ExactArgs(1), RunE: func(_ *cobra.Command, args []string) error {
-			return lab.SweepIndex(c.io(), args[0])
+			return lab.SweepIndex(c.labIO(), args[0])
 		}},
 		&cobra.Command{Use: "merge INTO FROM...", Short: "merge results directories, each holding one or several suites", Args: cobra.MinimumNArgs(2), RunE: func(_ *cobra.Command, args []string) error {
-			return lab.SweepMerge(c.io(), args[0], args[1:])
+			return lab.SweepMerge(c.labIO(), args[0], args[1:])
 		}},
 	)
 	return cmd

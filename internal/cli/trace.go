@@ -46,7 +46,7 @@ Select fewer with --nodes, --messages, --events and --hide.`,
 	f.Int64Var(&o.Bytes, "cap", 100<<20, "maximum size of each file in bytes, before compression")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		o.Cells, o.Set = args, set()
-		return lab.Trace(cmd.Context(), c.io(), o)
+		return lab.Trace(cmd.Context(), c.labIO(), o)
 	}
 	return cmd
 }

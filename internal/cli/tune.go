@@ -44,7 +44,7 @@ Raspberry Pis. The flags change that scenario, or a scenario file. A suite defin
 		o.Set, o.Sweep.Stop = overrides(), new(chansync.SetOnce)
 		release := sweep.NotifyInterrupt(o.Sweep.Stop)
 		defer release()
-		return lab.Tune(cmd.Context(), c.io(), o)
+		return lab.Tune(cmd.Context(), c.labIO(), o)
 	}
 	return cmd
 }

@@ -85,7 +85,7 @@ func TestNewModuleUsesThePackagedSource(t *testing.T) {
 		}))
 		o := moduleOptions{name: "mine", dir: filepath.Join(root, "mine")}
 		o.edgebftSource = packagedSourceDir(filepath.Join(root, program))
-		require.NoError(t, newModule(&common{out: io.Discard}, o))
+		require.NoError(t, writeProtocolModule(&common{out: io.Discard}, o))
 		mod, err := os.ReadFile(filepath.Join(o.dir, "go.mod"))
 		require.NoError(t, err)
 		require.Regexp(t, `=> ".*My Tools.*src.*"\n`, string(mod))

@@ -46,7 +46,7 @@ with recorded results of ns-3 and Linux. It exits with code 4 unless 95 % of the
 		if f.Changed("reference") {
 			return exit.Errorf(exit.Usage, "--reference applies only to the network model; add --network")
 		}
-		return lab.Validate(cmd.Context(), c.io(), o)
+		return lab.Validate(cmd.Context(), c.labIO(), o)
 	}
 	return cmd
 }

@@ -29,7 +29,7 @@ func validateNetwork(cmd *cobra.Command, c *common, file string) error {
 			"and use --reference FILE for other patterns", strings.Join(conflicts, ", "))
 	}
 	builtin := !cmd.Flags().Changed("reference")
-	rows, err := referenceRows(builtin, file)
+	rows, err := loadReferenceRows(builtin, file)
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
@@ -54,7 +54,7 @@ func validateNetwork(cmd *cobra.Command, c *common, file string) error {
 	return report.Err()
 }
 
-func referenceRows(builtin bool, file string) ([]netref.Row, error) {
+func loadReferenceRows(builtin bool, file string) ([]netref.Row, error) {
 	if builtin {
 		return netref.Builtin()
 	}

@@ -11,6 +11,6 @@ import (
 func versionCommand(c *common) *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "print version, revision and Go version of this program", Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error { return lab.Version(c.io()) },
+		RunE: func(*cobra.Command, []string) error { return lab.Version(c.labIO()) },
 	}
 }

@@ -30,7 +30,7 @@ type movedReplica struct {
 	Address string `key:"address" doc:"address at which other nodes reach it, host:port"`
 }
 
-func (c *Cluster) loadAddresses() (text addressesFile, err error) {
+func (c *Cluster) parseAddressesFile() (text addressesFile, err error) {
 	if _, err := os.Stat(c.Path(AddressesFile)); errors.Is(err, fs.ErrNotExist) {
 		return text, nil
 	}
@@ -50,8 +50,8 @@ func (c *Cluster) loadAddresses() (text addressesFile, err error) {
 	return text, nil
 }
 
-func (c *Cluster) readAddresses() error {
-	text, err := c.loadAddresses()
+func (c *Cluster) reloadAddresses() error {
+	text, err := c.parseAddressesFile()
 	c.movedReplicas, c.addressesRevision = text.Replicas, text.Revision
 	c.applyAddresses()
 	return err
@@ -68,7 +68,7 @@ func (c *Cluster) applyAddresses() {
 // movedAddressOf returns a replica's address in AddressesFile, or "" if the replica has not moved. Every call rereads
 // the file, so that running processes pick up new addresses.
 func (c *Cluster) movedAddressOf(replica protocols.NodeID) string {
-	text, err := c.loadAddresses()
+	text, err := c.parseAddressesFile()
 	moved := text.Replicas
 	if err != nil {
 		moved = c.movedReplicas

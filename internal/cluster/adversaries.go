@@ -71,7 +71,7 @@ func (l *Liars) Of(id protocols.NodeID, c *protocols.Config) protocols.Adversary
 func (l *Liars) timeSinceLoadStart() time.Duration {
 	began := l.loadStart.Load()
 	if began == 0 {
-		at, _ := readTime(l.cluster.Path(LoadFile)) // an unreadable file starts no attack
+		at, _ := readTimeFile(l.cluster.Path(LoadFile)) // an unreadable file starts no attack
 		if began = int64(at); began == 0 {
 			return -1
 		}

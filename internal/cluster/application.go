@@ -32,9 +32,9 @@ func ApplicationRules(c *Cluster, r *epoch.Record) int {
 	return int(max(1, raised, c.Restored.Rules))
 }
 
-// checkRules returns an error if an epoch needs application rules that this program lacks. It implements
+// checkApplicationRules returns an error if an epoch needs application rules that this program lacks. It implements
 // epoch.Options.Supports.
-func (c *Cluster) checkRules(r *epoch.Record) error {
+func (c *Cluster) checkApplicationRules(r *epoch.Record) error {
 	if have, need := MaxApplicationRules(c), ApplicationRules(c, r); have > 0 && have < need {
 		return fmt.Errorf("epoch %d uses version %d of the application's rules, and this program implements up to "+
 			"version %d; install the program that the other members run", r.Epoch, need, have)
@@ -42,8 +42,8 @@ func (c *Cluster) checkRules(r *epoch.Record) error {
 	return nil
 }
 
-// setRules makes a custom application use the version of its execution rules that applies in the epoch of r.
-func (c *Cluster) setRules(app protocols.Application, r *epoch.Record) {
+// setApplicationRules makes a custom application use the version of its execution rules that applies in the epoch of r.
+func (c *Cluster) setApplicationRules(app protocols.Application, r *epoch.Record) {
 	if versioned, ok := wrapper.Innermost(app).(workloads.Versioned); ok {
 		versioned.SetRules(ApplicationRules(c, r))
 	}
@@ -62,7 +62,7 @@ func DeviceAuthority(c *Cluster, r *epoch.Record) *device.Authority {
 	return &device.Authority{Cluster: uint64(c.ID), Administrators: r.Administrators, Approvals: int(r.Need)}
 }
 
-func (c *Cluster) setAuthority(app protocols.Application, r *epoch.Record) {
+func (c *Cluster) setDeviceAuthority(app protocols.Application, r *epoch.Record) {
 	if store, ok := wrapper.Innermost(app).(interface{ SetAuthority(*device.Authority) }); ok {
 		store.SetAuthority(DeviceAuthority(c, r))
 	}
@@ -76,7 +76,7 @@ func ReplicaConfig(
 	cfg := x.Config(id, x.cluster.scenario)
 	cfg.NewApplication = func() protocols.Application { // a protocol without epochs keeps the initial rules
 		app := x.Load.NewApplication()
-		x.cluster.setRules(app, new(epoch.Record))
+		x.cluster.setApplicationRules(app, new(epoch.Record))
 		return app
 	}
 	optional := slices.ContainsFunc(x.Entry.Options, func(o protocols.Option) bool { return o.Name == "log" })

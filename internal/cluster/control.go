@@ -31,14 +31,14 @@ import (
 
 // Control is the socket through which a process is notified of changed network faults. The socket is in the process's
 // directory, and only the owner can open it (mode 0600). Its only request, POST /network, rereads and applies
-// network.yaml. The request carries no data, so write access to that file alone controls the faults.
+// network.yaml. The request carries no data, so only a user who can write that file can choose the faults.
 type Control struct {
-	cluster *Cluster
-	host    *nettcp.Host
-	self    protocols.NodeID
-	logger  *slog.Logger
-	server  *http.Server
-	path    string
+	cluster    *Cluster
+	host       *nettcp.Host
+	self       protocols.NodeID
+	logger     *slog.Logger
+	server     *http.Server
+	socketPath string
 
 	mu               sync.Mutex     // serializes reloads
 	relays           *[]enrol.Relay // a pointer keeps Control comparable
@@ -55,8 +55,8 @@ type Going struct {
 	Faults   []string
 }
 
-// maxSocketPath is the maximum length of a socket's path, in bytes, on macOS. Linux allows 107.
-const maxSocketPath = 103
+// maxSocketPathBytes is the maximum length of a socket's path, in bytes, on macOS. Linux allows 107.
+const maxSocketPathBytes = 103
 
 // descriptorDir lists the open files of this process on Linux. Tests replace it.
 var descriptorDir = "/proc/self/fd"
@@ -73,7 +73,7 @@ func OpenControl(c *Cluster, h *nettcp.Host, self protocols.NodeID, dir string, 
 	}
 	// Open the socket before reading network.yaml, so that no change is missed between the two steps.
 	if _, err := x.reload(); err != nil {
-		return nil, errors.Join(err, ln.Close(), os.Remove(x.path))
+		return nil, errors.Join(err, ln.Close(), os.Remove(x.socketPath))
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /network", x.serve)
@@ -81,21 +81,21 @@ func OpenControl(c *Cluster, h *nettcp.Host, self protocols.NodeID, dir string, 
 	x.server.ReadHeaderTimeout, x.server.MaxHeaderBytes = 5*time.Second, 4<<10
 	go func() {
 		if err := x.server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
-			logger.Error("the control socket failed", "path", x.path, "error", err)
+			logger.Error("the control socket failed", "path", x.socketPath, "error", err)
 		}
 	}()
 	return x, nil
 }
 
-// withSocket calls f with a path to the control socket that is at most maxSocketPath bytes long. If the real path is
-// too long, the short path leads through descriptorDir, which needs no writable /tmp. If descriptorDir is unavailable,
-// the short path leads through a temporary symbolic link.
-func withSocket(dir string, f func(name string) error) error {
+// withShortSocketPath calls f with a path to the control socket that is at most maxSocketPathBytes bytes long. If the
+// real path is too long, the short path leads through descriptorDir, which needs no writable /tmp. If descriptorDir is
+// unavailable, the short path leads through a temporary symbolic link.
+func withShortSocketPath(dir string, f func(name string) error) error {
 	path, err := filepath.Abs(filepath.Join(dir, ControlFile))
 	if err != nil {
 		return err
 	}
-	if len(path) <= maxSocketPath {
+	if len(path) <= maxSocketPathBytes {
 		return f(path)
 	}
 	if _, err := os.Stat(descriptorDir); err == nil {
@@ -108,18 +108,18 @@ func withSocket(dir string, f func(name string) error) error {
 	link := "/tmp/edgebft-" + rand.Text() // TMPDIR is long on macOS
 	if err := os.Symlink(filepath.Dir(path), link); err != nil {
 		return fmt.Errorf("the socket path %s has %d bytes; the maximum on this system is %d: "+
-			"move the cluster to a directory with a shorter path (%v)", path, len(path), maxSocketPath, err)
+			"move the cluster to a directory with a shorter path (%v)", path, len(path), maxSocketPathBytes, err)
 	}
 	return errors.Join(f(filepath.Join(link, ControlFile)), os.Remove(link))
 }
 
 func (x *Control) listen(dir string) (ln net.Listener, err error) {
-	x.path = filepath.Join(dir, ControlFile)
-	err = withSocket(dir, func(name string) error {
+	x.socketPath = filepath.Join(dir, ControlFile)
+	err = withShortSocketPath(dir, func(name string) error {
 		if c, err := net.Dial("unix", name); err == nil {
-			return errors.Join(fmt.Errorf("%s is in use: %w", x.path, ErrRunning), c.Close())
+			return errors.Join(fmt.Errorf("%s is in use: %w", x.socketPath, ErrRunning), c.Close())
 		}
-		if err := os.Remove(x.path); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a process that was killed
+		if err := os.Remove(x.socketPath); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a process that was killed
 			return err
 		}
 		l, err := net.ListenUnix("unix", &net.UnixAddr{Name: name, Net: "unix"})
@@ -128,7 +128,7 @@ func (x *Control) listen(dir string) (ln net.Listener, err error) {
 		}
 		l.SetUnlinkOnClose(false) // the short path may not stay valid
 		ln = l
-		return os.Chmod(x.path, 0o600)
+		return os.Chmod(x.socketPath, 0o600)
 	})
 	if err != nil && ln != nil {
 		err = errors.Join(err, ln.Close())
@@ -141,9 +141,9 @@ func (x *Control) reload() (int64, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := *x.cluster
-	c.currentRelays, c.relaySlots = *x.relays, enrol.MaxRelays // network.yaml may name any relay slot
+	c.currentRelays, c.relaySlotCount = *x.relays, enrol.MaxRelays // network.yaml may name any relay slot
 	// Reread JoinedFile, because an idle client may have missed the latest epoch.
-	joined, err := c.joinedReplicas()
+	joined, err := c.readJoinedReplicas()
 	if err != nil {
 		return 0, err
 	}
@@ -200,7 +200,7 @@ func (x *Control) serve(w http.ResponseWriter, _ *http.Request) {
 // Close closes the socket and removes it.
 func (x *Control) Close() error {
 	err := x.server.Close()
-	if e := os.Remove(x.path); !errors.Is(e, fs.ErrNotExist) {
+	if e := os.Remove(x.socketPath); !errors.Is(e, fs.ErrNotExist) {
 		err = errors.Join(err, e)
 	}
 	return err
@@ -218,7 +218,7 @@ func Tell(ctx context.Context, dir string) (int64, error) {
 	client := http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (c net.Conn, err error) {
-			err = withSocket(dir, func(name string) error {
+			err = withShortSocketPath(dir, func(name string) error {
 				c, err = new(net.Dialer).DialContext(ctx, "unix", name)
 				return err
 			})

@@ -14,7 +14,7 @@ import (
 func TestLongSocketPathNeedsNoProcFS(t *testing.T) {
 	defer func(dir string) { descriptorDir = dir }(descriptorDir)
 	descriptorDir = filepath.Join(t.TempDir(), "missing")
-	dir := filepath.Join(t.TempDir(), strings.Repeat("x", maxSocketPath))
+	dir := filepath.Join(t.TempDir(), strings.Repeat("x", maxSocketPathBytes))
 	require.NoError(t, os.Mkdir(dir, 0o700))
 	ln, err := new(Control).listen(dir)
 	require.NoError(t, err)

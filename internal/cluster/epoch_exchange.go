@@ -28,8 +28,8 @@ func (x *System) EpochExchange() nettcp.Epochs {
 	return NewEpochExchange(x, func(all []epoch.Link) { OfferEpochs(x, all) })
 }
 
-// NewEpochExchange returns a value for nettcp.Config.Epochs. Whenever a peer sends a valid proof of later epochs, that
-// value calls onLearn with the whole chain of epochs.
+// NewEpochExchange returns a value for nettcp.Config.Epochs. Whenever a peer sends a valid proof of later epochs, the
+// returned exchange calls onLearn with the whole chain of epochs.
 func NewEpochExchange(x *System, onLearn func(all []epoch.Link)) nettcp.Epochs {
 	return &epochExchange{x, onLearn}
 }

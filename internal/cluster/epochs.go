@@ -38,7 +38,7 @@ func (c *Cluster) readMembershipFiles() error {
 		c.initialReplicaCount, c.initialReplicas = len(c.Replicas), slices.Clone(c.Replicas)
 		c.setRelays(nil)
 	}
-	joined, err := c.joinedReplicas()
+	joined, err := c.readJoinedReplicas()
 	if err != nil {
 		return err
 	}
@@ -46,11 +46,11 @@ func (c *Cluster) readMembershipFiles() error {
 	if err := c.ReadEpochs(c.Path(EpochsFile)); err != nil {
 		return err
 	}
-	return c.readAddresses()
+	return c.reloadAddresses()
 }
 
-// joinedReplicas reads JoinedFile, if it exists.
-func (c *Cluster) joinedReplicas() ([]Replica, error) {
+// readJoinedReplicas reads JoinedFile, if it exists.
+func (c *Cluster) readJoinedReplicas() ([]Replica, error) {
 	path, j := c.Path(JoinedFile), &Joined{Schema: 1}
 	if _, err := os.Stat(path); err == nil {
 		doc, err := strict.Read(path)
@@ -128,8 +128,8 @@ func (c *Cluster) SaveEpochs(links []epoch.Link) error {
 }
 
 // Remember reads the chain of epochs from a client process's own directory, and returns a function for System.Follow
-// that saves later epochs there. Without this copy, a restarted client could not connect once all the replicas that the
-// cluster's files list have left the cluster.
+// that saves later epochs there. Without this copy, a restarted client could not connect after every replica named in
+// the cluster's files has left the cluster.
 func (c *Cluster) Remember(n *Node, logger *slog.Logger) (func(*epoch.Record, []epoch.Link), error) {
 	path := n.resolvePath(EpochsFile)
 	if err := c.ReadEpochs(path); err != nil {

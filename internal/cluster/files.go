@@ -61,7 +61,7 @@ type Cluster struct {
 	// InitialVersion is the cluster version of the first epoch. Version 1 is stored as 0, which omits initial_version
 	// from the file, because releases up to 0.4 reject that YAML key.
 	InitialVersion int `key:"initial_version" min:"0" max:"6" doc:"cluster version of the first epoch; 1 if omitted; it cannot change"`
-	// TopologyFile is the name of the file with the topology that the links between the processes emulate.
+	// TopologyFile names the file that describes the topology to emulate on the links between the processes.
 	TopologyFile string    `key:"topology" doc:"topology file for link shaping, in the same directory; if omitted, links are not shaped"`
 	Replicas     []Replica `key:"replicas" doc:"the replicas, in order"`
 	// Members are the gossip processes, if the scenario has gossip.
@@ -102,8 +102,8 @@ type Cluster struct {
 	addressesRevision   int            // revision of AddressesFile
 	revokedFirstIDs     []int64        // first ids of revoked grants
 
-	currentRelays []enrol.Relay // the relays of the last known epoch
-	relaySlots    int           // one more than the highest relay slot used in any known epoch
+	currentRelays  []enrol.Relay // the relays of the last known epoch
+	relaySlotCount int           // one more than the highest relay slot used in any known epoch
 }
 
 // Replica is one replica in cluster.yaml.
@@ -211,7 +211,7 @@ func (c *Cluster) Files() []string {
 
 // Directory returns the CA certificates, and the addresses and public keys of all nodes.
 func (c *Cluster) Directory() (*nettcp.Directory, error) {
-	d, err := c.buildDirectory(c.Replicas, c.clients())
+	d, err := c.buildDirectory(c.Replicas, c.clientProcesses())
 	if err != nil {
 		return nil, c.doc.Errorf("", "%w", err)
 	}

@@ -20,8 +20,8 @@ func (c *Cluster) Followers(r *epoch.Record) enrol.Set {
 	if c.scenario != nil && c.scenario.Gossip.Tiered() {
 		founding.MaxRound = c.scenario.Gossip.MaxRound.Std()
 	} else if founding.Round == enrol.LANRound || founding.Round == enrol.DefaultRound {
-		// The length of a gossip round grows on slow links only if the length is one of the defaults. Any other length was
-		// chosen by the operator, so it stays fixed.
+		// Let gossip rounds grow longer on slow links only if the configured round length is a default value. Any other
+		// length was chosen by the operator, so it stays fixed.
 		founding.MaxRound = enrol.MaxAdaptiveRound
 	}
 	for slot, x := range c.Relays {
@@ -64,7 +64,7 @@ func ConfigAt(x *System, r *epoch.Record) *protocols.Config {
 // setRelays sets c.currentRelays to the relays in the epoch of r. A nil r stands for the first epoch.
 func (c *Cluster) setRelays(r *epoch.Record) {
 	if c.currentRelays = c.Followers(r).Relays; len(c.currentRelays) > 0 {
-		c.relaySlots = max(c.relaySlots, c.currentRelays[len(c.currentRelays)-1].Slot+1)
+		c.relaySlotCount = max(c.relaySlotCount, c.currentRelays[len(c.currentRelays)-1].Slot+1)
 	}
 }
 
@@ -103,9 +103,9 @@ func (c *Cluster) followerBlockReaders(r *epoch.Record) protocols.Group {
 	return enrol.Readers(RelayIDs(c.Followers(r).Relays), r)
 }
 
-// setTable sets the system's message table. If the cluster can have followers, setTable adds the followers' message
-// types. Otherwise it stores the reason in x.followersUnsupportedErr.
-func (x *System) setTable(t *protocols.MessageTable) {
+// setMessageTable sets the system's message table. If the cluster can have followers, setMessageTable adds the
+// followers' message types. Otherwise it stores the reason in x.followersUnsupportedErr.
+func (x *System) setMessageTable(t *protocols.MessageTable) {
 	x.Table = t
 	if !x.cluster.scenario.Certifies() {
 		x.followersUnsupportedErr = fmt.Errorf("%s does not certify blocks, so it cannot have followers", x.Entry.Name)

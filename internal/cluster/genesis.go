@@ -64,7 +64,7 @@ func (c *Cluster) blockReaderIDs() (ids protocols.Group) {
 	if c == nil { // the System was not built by NewSystem
 		return nil
 	}
-	for _, g := range c.possiblePortals() {
+	for _, g := range c.possiblePortalGrants() {
 		ids = append(ids, g.Reader())
 	}
 	if len(c.Relays) > 0 && !Changing(c.scenario.Entry()) { // with reconfiguration, each epoch sets its own readers
@@ -100,7 +100,7 @@ func (c *Cluster) readGenesis() error {
 // buildGenesisWorkload builds the application of a marketplace with a genesis file.
 func (x *System) buildGenesisWorkload(c *Cluster, s *scenario.Scenario) (err error) {
 	var collectors protocols.Group
-	for _, g := range c.possiblePortals() {
+	for _, g := range c.possiblePortalGrants() {
 		collectors = append(collectors, g.Collector())
 	}
 	x.Load, err = workloads.NewFounded(s.Spec(), c.Ledger(), workloads.Env{

@@ -29,10 +29,10 @@ func (c *Cluster) GossipDirectory() (*nettcp.Directory, error) {
 }
 
 // ReadGossipStart returns the start time of the first gossip round, or 0 if it is not yet known.
-func (c *Cluster) ReadGossipStart() (protocols.Time, error) { return readTime(c.Path(GossipFile)) }
+func (c *Cluster) ReadGossipStart() (protocols.Time, error) { return readTimeFile(c.Path(GossipFile)) }
 
-// readTime reads a file that holds a time, and returns 0 if the file does not exist.
-func readTime(path string) (protocols.Time, error) {
+// readTimeFile reads a file that holds a time, and returns 0 if the file does not exist.
+func readTimeFile(path string) (protocols.Time, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil

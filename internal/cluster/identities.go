@@ -24,9 +24,9 @@ import (
 //	app.identity.portal-1                    revokes it
 const identitySettingPrefix = "identity."
 
-// firstAddedClient is the first client id for the identities named "clients-N" that are added to an existing cluster.
+// firstAddedClientID is the first client id for the identities named "clients-N" that are added to an existing cluster.
 // Each such identity gets as many ids as a portal (PortalIDs).
-const firstAddedClient = protocols.FirstClient + 5_000_000
+const firstAddedClientID = protocols.FirstClient + 5_000_000
 
 // ClientIdentity is the identity of a process that is not a replica.
 type ClientIdentity struct {
@@ -43,7 +43,7 @@ var identityKinds = []string{"clients", "portal", "backup"}
 func (c *Cluster) grantsOf(kind string) (list *[]Grant, first protocols.NodeID, count int) {
 	switch kind {
 	case "clients":
-		return &c.Clients, firstAddedClient, PortalIDs
+		return &c.Clients, firstAddedClientID, PortalIDs
 	case "portal":
 		return &c.Portals, FirstPortal, PortalIDs
 	}
@@ -140,7 +140,7 @@ func (c *Cluster) CheckIdentity(first int64) error {
 func ClientsAt(c *Cluster, r *epoch.Record) []nettcp.Member {
 	later := *c
 	later.applyIdentities(r)
-	return later.clients()
+	return later.clientProcesses()
 }
 
 // GrantsAt returns the grants of the identities named "clients-N" in the epoch of r. That epoch must not be older than
@@ -151,8 +151,8 @@ func GrantsAt(c *Cluster, r *epoch.Record) []Grant {
 	return later.Clients
 }
 
-// clients returns the client processes of the last known epoch, including the relays.
-func (c *Cluster) clients() []nettcp.Member {
+// clientProcesses returns the client processes of the last known epoch, including the relays.
+func (c *Cluster) clientProcesses() []nettcp.Member {
 	return append(membersOf(c.grants()), c.relayMembers()...)
 }
 
@@ -163,8 +163,9 @@ func membersOf(grants []Grant) (list []nettcp.Member) {
 	return list
 }
 
-// possiblePortals returns the grants of all portals, including the portals that can be added while this process runs.
-func (c *Cluster) possiblePortals() []Grant {
+// possiblePortalGrants returns the grants of all portals, including the portals that can be added while this process
+// runs.
+func (c *Cluster) possiblePortalGrants() []Grant {
 	list := slices.Clone(PortalGrants(c))
 	for n := len(list); n < MaxPortals && c.GenesisFile != ""; n++ {
 		list = append(list, Grant{First: int64(FirstPortal) + int64(n*PortalIDs)})

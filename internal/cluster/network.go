@@ -172,9 +172,9 @@ func (c *Cluster) processNumber(x scenario.Node) (int, error) {
 	if i, ok := x.Gateway(); ok && i < len(c.Gateways) {
 		return c.hostingProcess(len(c.Replicas) + len(c.Clients) + i), nil
 	}
-	if slot, end, ok := x.Members(); ok && end == slot+1 && c.relaySlots > 0 {
-		if slot >= c.relaySlots {
-			return 0, fmt.Errorf("there is no relay %s; the last is m%d, which is relay-%[2]d", x, c.relaySlots-1)
+	if slot, end, ok := x.Members(); ok && end == slot+1 && c.relaySlotCount > 0 {
+		if slot >= c.relaySlotCount {
+			return 0, fmt.Errorf("there is no relay %s; the last is m%d, which is relay-%[2]d", x, c.relaySlotCount-1)
 		}
 		return c.firstRelayProcess() + slot, nil
 	}
@@ -301,7 +301,7 @@ func (c *Cluster) processOf(first protocols.NodeID) int {
 	if i := slices.IndexFunc(c.grantsWithLinkShaping(), func(g Grant) bool { return g.First == int64(first) }); i >= 0 {
 		return len(c.Replicas) + i
 	}
-	if slot, ok := enrol.Slot(first); ok && slot < c.relaySlots {
+	if slot, ok := enrol.Slot(first); ok && slot < c.relaySlotCount {
 		return c.firstRelayProcess() + slot
 	}
 	return -1
@@ -321,7 +321,7 @@ func (c *Cluster) Link(first protocols.NodeID) *topology.Link {
 // n.
 func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error) {
 	s := nettcp.Shape{Paths: make(map[protocols.NodeID]nettcp.Path)}
-	total := c.firstRelayProcess() + c.relaySlots
+	total := c.firstRelayProcess() + c.relaySlotCount
 	own := c.processOf(self)
 	if own < 0 {
 		return s, fmt.Errorf("node %d is not the first id of any process in the cluster", self)
@@ -379,7 +379,7 @@ func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error)
 
 // partitionSides returns each process's side of the partition, or -1 for a process that reaches all sides.
 func (c *Cluster) partitionSides(n *Network) ([]int, error) {
-	side := make([]int, c.firstRelayProcess()+c.relaySlots)
+	side := make([]int, c.firstRelayProcess()+c.relaySlotCount)
 	for p := range side {
 		if side[p] = len(n.Groups); p >= len(c.Replicas) || len(n.Groups) == 0 {
 			side[p] = -1

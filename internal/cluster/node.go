@@ -126,7 +126,7 @@ func fingerprint(certificate string) string {
 	return hex.EncodeToString(key[:min(len(key), 16)])
 }
 
-// Another reports whether an HTTP response with this value of the Edgebft-Node header comes from a node other than n.
+// Another reports whether an HTTP response comes from a node other than n, given the response's Edgebft-Node header.
 // Older daemons do not send the header.
 func (n *Node) Another(fingerprint string) bool {
 	return fingerprint != "" && n.fingerprint != "" && fingerprint != n.fingerprint

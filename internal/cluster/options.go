@@ -19,19 +19,19 @@ import (
 const (
 	blockKey           = "options." + scenario.BlockOption
 	certificatesOption = "certificates"
-	// retainedRequests is how many requests a replica keeps for readers that fall behind.
-	retainedRequests = 1 << 16
+	// retainedRequestCount is how many requests a replica keeps for readers that fall behind.
+	retainedRequestCount = 1 << 16
 )
 
 // BlockLength returns the value of the protocol option "block" in the last known epoch. The protocol must have that
 // option.
 func BlockLength(c *Cluster) int { return OptionsAt(c, c.Record()).Int(scenario.BlockOption) }
 
-// BlockLengthIsOpen reports whether enrolling a relay may change the number of operations per block. Such a change is
-// useful because the default blocks are long, and relays would have to fill them with no-ops.
+// BlockLengthIsOpen reports whether enrolling a relay may change the number of operations per block. Shorter blocks are
+// useful because relays would have to pad the long default blocks with no-ops.
 //
-// The length may change if the cluster certifies no blocks. It may also change if it still has its default value, and
-// no node reads the blocks yet.
+// The length may change if the cluster certifies no blocks. The length may also change if it still has its default
+// value and no node reads the blocks yet.
 func BlockLengthIsOpen(c *Cluster) bool {
 	_, inScenario := c.scenario.Options.Set[scenario.BlockOption]
 	_, inRecord := c.Record().Setting(scenario.BlockOption)
@@ -46,7 +46,7 @@ func BlockSettings(c *Cluster, length int) (settings []epoch.Setting) {
 	if length != before {
 		settings = append(settings, epoch.Setting{Name: scenario.BlockOption, Value: int64(length)})
 	}
-	options, retained := OptionsAt(c, c.Record()), min(enrol.DefaultCertificates, retainedRequests/length)
+	options, retained := OptionsAt(c, c.Record()), min(enrol.DefaultCertificates, retainedRequestCount/length)
 	grows := before > 0 && length > before // longer blocks take more memory, so recompute how many are retained
 	if options.Has(certificatesOption) && (grows || retained > options.Int(certificatesOption)) {
 		settings = append(settings, epoch.Setting{Name: certificatesOption, Value: int64(retained)})

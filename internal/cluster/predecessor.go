@@ -22,10 +22,10 @@ const (
 	PredecessorFile = "restored.json"
 )
 
-const predecessorSchema = 1
+const predecessorSchemaVersion = 1
 
-// Predecessor records which of a client identity's requests are contained in the backup from which the cluster was
-// restored.
+// Predecessor describes the backup from which the cluster was restored: it records which of one client identity's
+// requests the backup contains.
 type Predecessor struct {
 	Schema int `json:"schema"`
 	// Cluster is the id of the old cluster.
@@ -41,7 +41,7 @@ func (p *Predecessor) Covers(k protocols.RequestKey) bool { return k.Timestamp <
 
 // WritePredecessor writes the PredecessorFile in dir.
 func WritePredecessor(dir string, p Predecessor) error {
-	p.Schema = predecessorSchema
+	p.Schema = predecessorSchemaVersion
 	data, err := json.Marshal(p)
 	if err != nil {
 		return err
@@ -62,8 +62,8 @@ func ReadPredecessor(dir string) (*Predecessor, error) {
 	if err := json.Unmarshal(data, p); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	if p.Schema != predecessorSchema {
-		return nil, fmt.Errorf("%s has schema %d, but this program reads schema %d", path, p.Schema, predecessorSchema)
+	if p.Schema != predecessorSchemaVersion {
+		return nil, fmt.Errorf("%s has schema %d, but this program reads schema %d", path, p.Schema, predecessorSchemaVersion)
 	}
 	return p, nil
 }

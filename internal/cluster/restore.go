@@ -71,12 +71,12 @@ func (c *Cluster) Ledger() *market.Genesis {
 // FirstBackup is the first client id of the first process that takes backups.
 const FirstBackup = protocols.FirstClient + 15_000_000
 
-// backupClients returns the ids of the clients that may copy the state for a backup: the first client of each backup
+// backupClientIDs returns the ids of the clients that may copy the state for a backup: the first client of each backup
 // process.
 //
 // Clusters created by earlier releases have no backup process, and use the load generator's last client instead. That
 // client otherwise only advances ledger time, so it is available whenever the load generator is not running.
-func (c *Cluster) backupClients() (ids protocols.Group) {
+func (c *Cluster) backupClientIDs() (ids protocols.Group) {
 	if c == nil {
 		return nil
 	}
@@ -93,7 +93,7 @@ func (c *Cluster) backupClients() (ids protocols.Group) {
 // Keeper selects the client that takes backups. The result "keeper" is that client's id. The result "first" is the
 // lowest client id of the same process. ok is false if the cluster has no such client.
 func (c *Cluster) Keeper() (first, keeper protocols.NodeID, ok bool) {
-	ids := c.backupClients()
+	ids := c.backupClientIDs()
 	switch {
 	case len(ids) == 0:
 		return 0, 0, false

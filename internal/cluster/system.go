@@ -104,7 +104,7 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 	}
 	if x.Entry, err = c.withEpochs(e, epoch.Options{
 		Known: x.knownLinksFunc(), Entered: x.epochs.enter, Application: x.applicationAt, Migrate: x.removeJournal,
-		Prepare: func(app protocols.Application, r *epoch.Record) { Prepare(x, app, r) }, Supports: c.checkRules,
+		Prepare: func(app protocols.Application, r *epoch.Record) { Prepare(x, app, r) }, Supports: c.checkApplicationRules,
 	}); err != nil {
 		return nil, err
 	}
@@ -117,14 +117,14 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 		if app, err := c.scenario.Application(); err == nil { // only built-in applications add message types
 			table = app.Table(x.Entry, c.scenario.Gateways != nil)
 		}
-		x.setTable(table)
+		x.setMessageTable(table)
 		return x, nil
 	}
 	app, err := s.Application()
 	if err != nil {
 		return nil, err
 	}
-	x.setTable(app.Table(x.Entry, s.Gateways != nil))
+	x.setMessageTable(app.Table(x.Entry, s.Gateways != nil))
 	if c.genesisFile != nil {
 		return x, x.buildGenesisWorkload(c, s)
 	}
@@ -148,7 +148,7 @@ func (x *System) Config(self protocols.NodeID, s *scenario.Scenario) *protocols.
 	return &protocols.Config{
 		Cluster: x.Directory.Cluster, Self: self, N: s.N, F: s.F, Replicas: protocols.Replicas(s.N),
 		Options: s.Options.Resolved, NewApplication: x.Load.NewApplication, Readers: x.cluster.blockReaderIDs(),
-		Keepers: x.cluster.backupClients(), Inherited: x.cluster.restoredStateOpener(),
+		Keepers: x.cluster.backupClientIDs(), Inherited: x.cluster.restoredStateOpener(),
 	}
 }
 

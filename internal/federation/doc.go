@@ -39,8 +39,8 @@
 //   - Rows are keyed by the chain ids of both ledgers. A ledger that is restored from a backup has a new id, so it
 //     freezes its old peers and can register them again with Open.
 //   - A ledger freezes a peer that provably sent a packet that no correct peer would send.
-//   - If ledger A has proof that its peer B has frozen A, it freezes B too, because further payments could never
-//     complete. A first processes all of B's packets.
+//   - If ledger A has proof that its peer B has frozen A, A processes B's remaining packets and then freezes B too,
+//     because further payments could never complete.
 //   - Unclaimed money is kept per peer, so that the administrators can tell whose money it is.
 //   - Signatures are verified by the rule of ZIP-215, which allows batch verification and accepts every signature that
 //     the peer accepts.

@@ -58,7 +58,7 @@ func (r *reader) readCount(limit, size int) int {
 
 func appendCount(dst []byte, n int) []byte { return be.AppendUint16(dst, uint16(n)) }
 
-func appendFlag(dst []byte, v bool) []byte {
+func appendBool(dst []byte, v bool) []byte {
 	if v {
 		return append(dst, 1)
 	}

@@ -40,8 +40,8 @@ type Ledger interface {
 	AccountOf(key [32]byte) uint64
 	// Credit adds amount to an account's balance. It returns false if the account does not exist.
 	Credit(account, amount uint64) bool
-	// OnHandedOver is called once for each payment that an account of this ledger has sent. The call happens when the
-	// peer acknowledges the payment, or when the peer is frozen.
+	// OnHandedOver is called once for each payment sent by an account of this ledger. The call happens when the peer
+	// acknowledges the payment, or when the peer is frozen.
 	OnHandedOver(account uint64)
 }
 

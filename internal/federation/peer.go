@@ -83,7 +83,7 @@ func (p *Peer) Append(dst []byte) []byte {
 	dst = be.AppendUint32(be.AppendUint64(t.Site.append(t.Hub.append(dst)), t.Backing), t.Window)
 	dst = append(be.AppendUint64(dst, p.Epoch), p.Validators[:]...)
 	dst = p.In.append(p.Out.append(dst))
-	return appendFlag(be.AppendUint64(be.AppendUint64(dst, p.Acked), p.Unclaimed), p.Frozen)
+	return appendBool(be.AppendUint64(be.AppendUint64(dst, p.Acked), p.Unclaimed), p.Frozen)
 }
 
 // Decode is the inverse of Append, and reports whether b is valid.

@@ -60,13 +60,13 @@ func hasValidSize(r *epoch.Record) bool {
 
 // VerifyCertificate checks that f+1 of the validators signed a certificate.
 func (v Validators) VerifyCertificate(c *smr.Certificate, verify protocols.Verify) error {
-	a := &foreignAuth{cluster: v.Cluster, verify: verify}
+	a := &foreignAuth{clusterID: v.Cluster, verify: verify}
 	return smr.VerifyCertificate(c, a, v.Record.Certified(a), len(v.Record.Members), int(v.Record.F))
 }
 
 // Follow verifies a chain of epoch links that starts at v, and returns the validators of the chain's last epoch.
 func (v Validators) Follow(links []epoch.Link, verify protocols.Verify) (Validators, error) {
-	last, err := epoch.Prove(v.Record, links, &foreignAuth{cluster: v.Cluster, verify: verify})
+	last, err := epoch.Prove(v.Record, links, &foreignAuth{clusterID: v.Cluster, verify: verify})
 	return Validators{v.Cluster, last}, err
 }
 
@@ -74,7 +74,7 @@ func (v Validators) Follow(links []epoch.Link, verify protocols.Verify) (Validat
 // the local cluster, and epoch.Prove could change its signature verification rule.
 type foreignAuth struct {
 	protocols.Auth // nil: verification calls only the methods below
-	cluster        uint64
+	clusterID      uint64
 	verify         protocols.Verify
 }
 
@@ -82,7 +82,7 @@ func (*foreignAuth) Digest(data []byte) protocols.Digest { return sha256.Sum256(
 
 func (a *foreignAuth) VerifyPart(p *protocols.Part, _, _ int) bool {
 	scope := sigscope.Scope{
-		Use: uint8(auth.PartUse), Cluster: a.cluster, Type: uint16(p.Type), Signer: int32(p.Signer), Path: p.Path,
+		Use: uint8(auth.PartUse), Cluster: a.clusterID, Type: uint16(p.Type), Signer: int32(p.Signer), Path: p.Path,
 	}
 	return len(p.Proof) == protocols.SignatureSize &&
 		a.verify(protocols.SigCheck{Key: p.Key, Message: scope.Append(nil, p.Digest), Signature: p.Proof, Cofactored: true})

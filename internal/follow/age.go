@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// vouchingVersion is the first cluster version in which all validators answer CHALLENGE.
-	vouchingVersion      = 5
-	maxPendingGuarantees = 32
+	// minClusterVersionForVouch is the first cluster version in which all validators answer CHALLENGE.
+	minClusterVersionForVouch = 5
+	maxPendingGuarantees      = 32
 )
 
 // Freshness combines the results of Follower.Vouched, Status.ProofExpected and Follower.Confirmed.
@@ -23,8 +23,8 @@ type Freshness struct {
 	Unconfirmed      error
 }
 
-// ageGuarantee is what a verified proof of age establishes: the state at the given position contains every operation
-// that was acknowledged to a client before the local time completeBefore.
+// ageGuarantee is what a verified freshness proof (a proof of the state's age) establishes: the state at the given
+// position contains every operation that was acknowledged to a client before the local time completeBefore.
 type ageGuarantee struct {
 	completeBefore protocols.Time
 	position       uint64
@@ -67,7 +67,7 @@ func (b *ageBound) advance(position uint64) {
 }
 
 func (a optionalTime) later(b optionalTime) optionalTime {
-	if b.set && (!a.set || b.at > a.at) {
+	if b.isSet && (!a.isSet || b.at > a.at) {
 		return b
 	}
 	return a
@@ -76,7 +76,7 @@ func (a optionalTime) later(b optionalTime) optionalTime {
 // Vouched returns the latest time t such that the state provably contains every operation that was acknowledged before
 // t. The time is on the clock of Env.Now. ok is false if there is no proof.
 func (f *Follower) Vouched() (at protocols.Time, ok bool) {
-	return f.prover.vouchedAt.at, f.prover.vouchedAt.set
+	return f.prover.vouchedAt.at, f.prover.vouchedAt.isSet
 }
 
 // Demand asks for a proof that the state is at most maxAge old at the time of the call. The returned function reports
@@ -84,7 +84,7 @@ func (f *Follower) Vouched() (at protocols.Time, ok bool) {
 // acknowledged before the call.
 func (f *Follower) Demand(maxAge time.Duration) (met func() bool) {
 	p, oldest := &f.prover, f.env.Now().Add(-maxAge)
-	met = func() bool { return p.vouchedAt.set && p.vouchedAt.at >= oldest }
+	met = func() bool { return p.vouchedAt.isSet && p.vouchedAt.at >= oldest }
 	if !met() {
 		p.urgent = true
 		f.advanceProver()
@@ -107,14 +107,14 @@ func (f *Follower) updateAge() {
 	}
 	p.vouchedAt = vouched
 	if f.cfg.OnFreshness != nil {
-		f.cfg.OnFreshness(Freshness{vouched.at, vouched.set, f.expectsProofs(), unconfirmed})
+		f.cfg.OnFreshness(Freshness{vouched.at, vouched.isSet, f.expectsProofs(), unconfirmed})
 	}
 }
 
 // expectsProofs reports whether the validators are known to answer challenges. A Byzantine peer cannot turn the result
 // from true to false.
 func (f *Follower) expectsProofs() bool {
-	return f.cfg.ProveAge && (f.prover.hasReceivedProof || f.trail.Record().Version >= vouchingVersion)
+	return f.cfg.ProveAge && (f.prover.hasReceivedProof || f.trail.Record().Version >= minClusterVersionForVouch)
 }
 
 // CheckAge returns an error if the state is unconfirmed, if its proved age exceeds limit, or if an expected proof of

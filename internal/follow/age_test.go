@@ -82,14 +82,14 @@ func TestProofOfAgeNeedsAQuorumForTheFollowersNonce(t *testing.T) {
 }
 
 func TestMissingProofIsAcceptedOnlyBeforeTheUpgrade(t *testing.T) {
-	for _, version := range []uint32{vouchingVersion - 1, vouchingVersion} {
+	for _, version := range []uint32{minClusterVersionForVouch - 1, minClusterVersionForVouch} {
 		w := newWorld(t)
 		w.ledger.Founding.Version = version
 		leaf, _ := w.addProvingLeaf()
 		w.run(time.Minute)
 		s := leaf.Status()
 		require.Nil(t, s.ProvedAgeMS)
-		require.Equal(t, version == vouchingVersion, s.CheckAge(time.Hour) != nil)
+		require.Equal(t, version == minClusterVersionForVouch, s.CheckAge(time.Hour) != nil)
 	}
 }
 
@@ -106,7 +106,7 @@ func TestSecondPeerIsAskedIfTheUpstreamGivesNoProofs(t *testing.T) {
 	w := newWorld(t)
 	upstream, other := w.addRelay(), w.addRelay()
 	w.addLeaf(upstream, other).cfg.ProveAge = true
-	w.run(secondOpinionAge - tickPeriod)
+	w.run(secondRouteAgeThreshold - tickPeriod)
 	require.Positive(t, upstream.prover.unansweredCount)
 	require.Zero(t, other.prover.unansweredCount)
 	w.run(2 * challengePeriod)

@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// Thresholds for the size of the backlog. At pullBacklogBytes, the follower stops pulling. At offerBacklogBytes, it
-	// also drops the pieces that gossip delivers through Offer. Above maxBacklogBytes, it executes blocks without waiting
-	// for their background signature checks.
-	pullBacklogBytes  = 512 << 10
-	offerBacklogBytes = 4 << 20
-	maxBacklogBytes   = 16 << 20
+	// Thresholds for the size of the backlog. At stopPullingBacklogBytes, the follower stops pulling. At
+	// dropOffersBacklogBytes, it also drops the pieces that gossip delivers through Offer. Above maxBacklogBytes, it
+	// executes blocks without waiting for their background signature checks.
+	stopPullingBacklogBytes = 512 << 10
+	dropOffersBacklogBytes  = 4 << 20
+	maxBacklogBytes         = 16 << 20
 	// maxPendingSignatures is the maximum number of signatures being verified at a time. Once it is reached, later blocks
 	// wait. The limit is needed because incoming messages are verified on the same cores.
 	maxPendingSignatures = 512
@@ -27,10 +27,10 @@ const (
 
 // backlog holds the certified blocks whose application signatures are being verified.
 type backlog struct {
-	blocks         []*queuedBlock // ascending
-	bytes          int
-	startedBlocks  int // number of leading blocks whose checks have started
-	signatureCount int // number of signatures in the blocks whose checks have started
+	blocks            []*queuedBlock // ascending
+	bytes             int
+	startedBlockCount int // number of leading blocks whose checks have started
+	signatureCount    int // number of signatures in the blocks whose checks have started
 }
 
 type queuedBlock struct {
@@ -54,7 +54,7 @@ func (f *Follower) assembledPosition() uint64 {
 	return f.stateCert.Applied
 }
 
-func (f *Follower) enqueue(b *queuedBlock) {
+func (f *Follower) enqueueBlock(b *queuedBlock) {
 	if f.cfg.Checks == nil {
 		f.apply(b)
 		return
@@ -68,7 +68,7 @@ func (f *Follower) enqueue(b *queuedBlock) {
 }
 
 func (f *Follower) onChecked(m *protocols.Checked) {
-	for _, b := range f.backlog.blocks[:f.backlog.startedBlocks] {
+	for _, b := range f.backlog.blocks[:f.backlog.startedBlockCount] {
 		if b.checkID == m.ID {
 			b.checkID, b.invalidIndexes = 0, m.Bad
 		}
@@ -88,7 +88,7 @@ func (f *Follower) executeBacklog() {
 			return
 		}
 		q.blocks[0] = nil
-		*q = backlog{q.blocks[1:], q.bytes - b.size, q.startedBlocks - 1, q.signatureCount - len(b.checks)}
+		*q = backlog{q.blocks[1:], q.bytes - b.size, q.startedBlockCount - 1, q.signatureCount - len(b.checks)}
 		f.apply(b)
 	}
 }
@@ -99,13 +99,13 @@ func (q *backlog) nextBatch() []*queuedBlock {
 	if q.signatureCount >= maxPendingSignatures {
 		return nil
 	}
-	waiting, requests := q.blocks[q.startedBlocks:], 0
+	waiting, requests := q.blocks[q.startedBlockCount:], 0
 	for i, b := range waiting {
 		if requests += len(b.requests); requests >= requestsPerCheck {
 			return waiting[:i+1]
 		}
 	}
-	if q.startedBlocks > 0 && q.blocks[q.startedBlocks-1].checkID != 0 {
+	if q.startedBlockCount > 0 && q.blocks[q.startedBlockCount-1].checkID != 0 {
 		return nil
 	}
 	return waiting
@@ -123,7 +123,7 @@ func (f *Follower) startChecks(batch []*queuedBlock) {
 			b.checkID = f.lastID
 		}
 	}
-	f.backlog.startedBlocks += len(batch)
+	f.backlog.startedBlockCount += len(batch)
 	f.backlog.signatureCount += len(checks)
 	if len(checks) > 0 {
 		f.env.Check(f.lastID, checks)

@@ -69,7 +69,7 @@ func TestSlowChecksBoundTheBacklog(t *testing.T) {
 	n := w.addLeaf(relay)
 	n.enableSignatureChecks()
 	w.publish(12, 100_000, relay, n)
-	require.Less(t, n.position(), w.state.version, "offers are dropped")
+	require.Less(t, n.receivedPosition(), w.state.version, "offers are dropped")
 	w.run(time.Second)
 	require.Less(t, relay.sentBytes, 200_000, "only the first PULL is sent")
 	for range 3 {

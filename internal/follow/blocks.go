@@ -48,13 +48,14 @@ func (f *Follower) finishOffer(from protocols.NodeID, err error) {
 	if errors.Is(err, epoch.ErrLater) {
 		f.Inquire(from)
 	} else if err != nil {
-		f.suspect(from, err)
+		f.reportSuspect(from, err)
 	}
 	f.sendPending()
 }
 
-// position returns the number of consecutive requests that the follower has received, including those not yet applied.
-func (f *Follower) position() uint64 {
+// receivedPosition returns the number of consecutive requests that the follower has received, including those not yet
+// applied.
+func (f *Follower) receivedPosition() uint64 {
 	return f.assembledPosition() + uint64(len(f.nextBlock.requests))
 }
 
@@ -82,9 +83,9 @@ func (f *Follower) addPiece(p *Piece, encoded []byte, counter *uint64) error {
 	if f.trail.Current(&p.Certificate) != nil {
 		f.forgeableUpTo = max(f.forgeableUpTo, s.end)
 	}
-	if s.start > f.position() {
-		f.nextBlock.hold(s)
-	} else if f.backlog.bytes < offerBacklogBytes {
+	if s.start > f.receivedPosition() {
+		f.nextBlock.bufferPiece(s)
+	} else if f.backlog.bytes < dropOffersBacklogBytes {
 		f.extendBlock(s, counter)
 		f.drainWaitingPieces()
 	}
@@ -92,8 +93,8 @@ func (f *Follower) addPiece(p *Piece, encoded []byte, counter *uint64) error {
 	return nil
 }
 
-// hold buffers an out-of-order piece until the requests before it have arrived.
-func (a *blockAssembly) hold(s verifiedPiece) {
+// bufferPiece buffers an out-of-order piece until the requests before it have arrived.
+func (a *blockAssembly) bufferPiece(s verifiedPiece) {
 	i := sort.Search(len(a.waitingPieces), func(i int) bool { return a.waitingPieces[i].start > s.start })
 	if i > 0 && a.waitingPieces[i-1].end >= s.end {
 		return
@@ -105,13 +106,15 @@ func (a *blockAssembly) hold(s verifiedPiece) {
 	}
 }
 
-// restart discards the partially assembled next block.
-func (a *blockAssembly) restart() { a.requests, a.pieces, a.needsEncoding = nil, nil, false }
+// discardPartialBlock discards the partially assembled next block.
+func (a *blockAssembly) discardPartialBlock() {
+	a.requests, a.pieces, a.needsEncoding = nil, nil, false
+}
 
 // drainWaitingPieces processes the buffered out-of-order pieces whose predecessors have now arrived. Only gossip
 // delivers pieces out of order, so the resulting blocks are counted in Status.Offered.
 func (f *Follower) drainWaitingPieces() {
-	for a := &f.nextBlock; len(a.waitingPieces) > 0 && a.waitingPieces[0].start <= f.position(); {
+	for a := &f.nextBlock; len(a.waitingPieces) > 0 && a.waitingPieces[0].start <= f.receivedPosition(); {
 		s := a.waitingPieces[0]
 		a.waitingPieces[0], a.waitingPieces, a.waitingBytes = verifiedPiece{}, a.waitingPieces[1:], a.waitingBytes-s.size
 		f.extendBlock(s, &f.status.Offered)
@@ -121,7 +124,7 @@ func (f *Follower) drainWaitingPieces() {
 // extendBlock appends a piece to the block being assembled, and queues the block once it is complete. The piece must
 // not start after the follower's position.
 func (f *Follower) extendBlock(s verifiedPiece, counter *uint64) {
-	a, position := &f.nextBlock, f.position()
+	a, position := &f.nextBlock, f.receivedPosition()
 	switch {
 	case f.stopped || f.stateDiscarded || s.end <= position:
 		return
@@ -151,8 +154,8 @@ func (f *Follower) completeBlock(c *smr.Certificate, counter *uint64) {
 	if f.nextBlock.needsEncoding && (f.cfg.Retain > 0 || f.cfg.OnBlock != nil) {
 		pieces = f.encodeBlock(c, requests)
 	}
-	f.nextBlock.restart()
-	f.enqueue(&queuedBlock{certificate: c, requests: requests, pieces: pieces, statusCounter: counter})
+	f.nextBlock.discardPartialBlock()
+	f.enqueueBlock(&queuedBlock{certificate: c, requests: requests, pieces: pieces, statusCounter: counter})
 }
 
 // apply executes a block, stores it for peers, and calls Config.OnBlock.
@@ -179,16 +182,16 @@ func (f *Follower) apply(b *queuedBlock) {
 func (f *Follower) adoptState(c *smr.Certificate, app protocols.Application) {
 	// The certificate's epoch may have ended during the transfer.
 	if f.stopped || c.Applied <= f.assembledPosition() ||
-		c.Epoch < f.epoch() && (f.verify(c) != nil || f.admitState(c) != nil) {
+		c.Epoch < f.epoch() && (f.verifyCertificate(c) != nil || f.admitState(c) != nil) {
 		return
 	}
 	if err := f.cfg.Machine.Adopt(c, app); err != nil {
-		f.stop(c, err)
+		f.stopOnDivergence(c, err)
 		return
 	}
 	f.status.Transfers++
-	f.nextBlock.restart()
-	f.store, f.backlog, f.stateDiscarded = store{}, backlog{}, false
+	f.nextBlock.discardPartialBlock()
+	f.store, f.backlog, f.stateDiscarded = pieceStore{}, backlog{}, false
 	f.advanceTo(c, nil)
 	f.resetFailures()
 	f.drainWaitingPieces()
@@ -203,17 +206,17 @@ func (f *Follower) advanceTo(c *smr.Certificate, pieces [][]byte) {
 	}
 }
 
-// halt suspends the follower: it no longer fetches blocks or serves its peers.
-func (f *Follower) halt() {
+// suspend suspends the follower: it no longer fetches blocks or serves its peers.
+func (f *Follower) suspend() {
 	f.stopped, f.backlog = true, backlog{}
 	f.stopReader()
 	f.endTransfer()
 }
 
-// stop permanently stops the follower because its state has diverged from the certified state. Either more than f
-// replicas are Byzantine, or the follower runs a different application than the replicas.
-func (f *Follower) stop(c *smr.Certificate, err error) {
-	f.halt()
+// stopOnDivergence permanently stops the follower because its state has diverged from the certified state. Either more
+// than f replicas are Byzantine, or the follower runs a different application than the replicas.
+func (f *Follower) stopOnDivergence(c *smr.Certificate, err error) {
+	f.suspend()
 	err = f.withUpgradeAdvice(err)
 	f.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: c.Applied, Digest: c.Root, Note: err.Error()})
 	if f.cfg.OnError != nil {

@@ -59,7 +59,7 @@ func TestPiecesMayOverlapAndComeInAnyOrder(t *testing.T) {
 		relay := w.addRelay()
 		var pieces []*Piece
 		for range 5 {
-			block := w.certifyNextBlock(r.IntN(pieceBytes))
+			block := w.certifyNextBlock(r.IntN(targetPieceBytes))
 			for from := range testBlockLength {
 				pieces = append(pieces, pieceOf(block, from, 1+r.IntN(testBlockLength-from)))
 			}

@@ -22,10 +22,10 @@ const (
 	// challengeTTL is how long answers to a challenge are accepted.
 	challengeTTL  = 30 * time.Second
 	maxChallenges = int((challengeTTL+tickPeriod)/vouch.MinInterval) + 1
-	// secondOpinionAge is the threshold for asking a second peer. Once the age proved on usualRoute exceeds this value
-	// plus the time allowed for gossip, each challenge is also sent on secondRoute.
-	secondOpinionAge = 3 * challengePeriod
-	maxNoncePath     = 64
+	// secondRouteAgeThreshold is the threshold for asking a second peer. Once the age proved on usualRoute exceeds this
+	// value plus the time allowed for gossip, each challenge is also sent on secondRoute.
+	secondRouteAgeThreshold = 3 * challengePeriod
+	maxNoncePathLength      = 64
 )
 
 // The routes on which a follower can send a challenge, which is a request for a proof of its state's age.
@@ -64,15 +64,15 @@ type challenge struct {
 	answeredRanks smr.Bitset // ranks of the replicas that have answered
 	vouchers      []Voucher  // valid answers of replicas, by ascending position
 
-	// bestProof is the proof that requires the lowest ledger position, among those received so far. That ledger position
-	// is stored in the field named position.
-	bestProof    *AgeProof
-	position     uint64
-	firstProofAt protocols.Time
-	proofIsFinal bool // no better proof is expected
+	// bestProof is the proof that requires the lowest ledger position, among the proofs received so far.
+	// bestProofPosition is that ledger position.
+	bestProof         *AgeProof
+	bestProofPosition uint64
+	firstProofAt      protocols.Time
+	proofIsFinal      bool // no better proof is expected
 
-	requests []proofRequest
-	tree     nonceTree // its leaves are the peers' nonces, followed by the follower's own nonce
+	peerRequests []proofRequest
+	tree         nonceTree // its leaves are the peers' nonces, followed by the follower's own nonce
 }
 
 // vouchQuorum returns the number of replicas that must answer a challenge. Any set of that size shares a correct
@@ -130,10 +130,10 @@ func (f *Follower) sendChallenge() {
 	for _, r := range p.queuedRequests {
 		nonces = append(nonces, r.Nonce)
 	}
-	c := &challenge{createdAt: f.env.Now(), requests: p.queuedRequests, urgent: p.urgent}
+	c := &challenge{createdAt: f.env.Now(), peerRequests: p.queuedRequests, urgent: p.urgent}
 	c.tree = newNonceTree(f.env.Auth(), append(nonces, f.newNonce()))
 	c.nonce = c.tree.root()
-	urgent := p.urgent || !p.vouchedAt.set && f.since(p.startedAt) < secondOpinionAge
+	urgent := p.urgent || !p.vouchedAt.isSet && f.since(p.startedAt) < secondRouteAgeThreshold
 	p.challenges, p.queuedRequests, p.lastChallengeAt, p.urgent = append(p.challenges, c), nil, c.createdAt, false
 
 	ask := func(route int, peer protocols.NodeID) {
@@ -150,12 +150,12 @@ func (f *Follower) sendChallenge() {
 	} else {
 		ask(usualRoute, f.upstream.peer)
 	}
-	if f.since(max(p.startedAt, p.bounds[usualRoute].vouchedAt.at)) < secondOpinionAge+f.lag.gossipWait {
+	if f.since(max(p.startedAt, p.bounds[usualRoute].vouchedAt.at)) < secondRouteAgeThreshold+f.lag.gossipWait {
 		return
 	}
 	if f.cfg.Reader {
-		// Do not mark the second request as urgent. Relays send such requests to each other, so each urgent request would
-		// trigger another one, forever.
+		// Do not mark the request on the second route as urgent. Relays send such requests to each other, so each urgent
+		// request would trigger another one, forever.
 		urgent = false
 		ask(secondRoute, f.contactPeer)
 	} else if f.peers.witness != f.upstream.peer {
@@ -193,13 +193,13 @@ func (f *Follower) onVouch(from protocols.NodeID, m *vouch.Vouch) {
 		return
 	}
 	c := f.prover.challenges[i]
-	if c.answeredRanks.Has(rank) || c.bestProof != nil && c.position <= f.stateCert.Applied {
+	if c.answeredRanks.Has(rank) || c.bestProof != nil && c.bestProofPosition <= f.stateCert.Applied {
 		return
 	}
 	c.answeredRanks.Add(rank)
 	v := Voucher{protocols.NodeID(rank), m.Position, slices.Clone(m.Signature)}
 	if err := v.verify(f.env.Auth(), record, c.nonce); err != nil {
-		f.suspect(from, err)
+		f.reportSuspect(from, err)
 		return
 	}
 	c.vouchers = append(c.vouchers, v)
@@ -221,12 +221,12 @@ func (f *Follower) onProofReply(from protocols.NodeID, id uint64, m protocols.Wi
 			case *Links:
 				f.onLinks(c.calls[route], m)
 			case *AgeProof:
-				// Ignore such a proof without reporting its sender, which may be correct.
-				if m.Epoch != f.epoch() || len(m.Path) > maxNoncePath {
+				// Ignore a proof of another epoch or with too long a path. Do not report its sender, which may be correct.
+				if m.Epoch != f.epoch() || len(m.Path) > maxNoncePathLength {
 					break
 				}
 				if err := m.Verify(f.env.Auth(), f.trail.Record(), c.nonce); err != nil {
-					f.suspect(from, err)
+					f.reportSuspect(from, err)
 					f.leaveUpstream(from)
 				} else {
 					f.acceptProof(c, route, m)
@@ -282,8 +282,8 @@ func (f *Follower) acceptProof(c *challenge, route int, m *AgeProof) {
 	if c.bestProof == nil {
 		c.firstProofAt = f.env.Now()
 	}
-	if c.bestProof == nil || position < c.position {
-		c.bestProof, c.position = m, position
+	if c.bestProof == nil || position < c.bestProofPosition {
+		c.bestProof, c.bestProofPosition = m, position
 	}
 	if u := &f.urgentPull; c.urgent && (u.challenge == nil || c.createdAt > u.challenge.createdAt) {
 		u.challenge = c

@@ -41,7 +41,7 @@ func MessageTypes() []protocols.MessageType {
 		newMessageType[Head]("HEAD"),
 		newMessageType[Links]("EPOCHS"), newMessageType[GetState]("GET-STATE"), newMessageType[State]("SNAPSHOT"),
 		newMessageType[Submit]("SUBMIT"), newMessageType[Result]("RESULT"), newMessageType[Refused]("REFUSED"),
-	}, proofTypes()...)
+	}, proofMessageTypes()...)
 }
 
 func newMessageType[T any, P interface {

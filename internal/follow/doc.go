@@ -6,7 +6,8 @@
 //
 // Validators are the cluster's replicas. A relay is a follower that passes blocks on, and a leaf is a follower that
 // only fetches them. A reader is a follower that may fetch blocks directly from the replicas. An epoch is the time
-// between two reconfigurations. Its record lists the members, and a signed link leads to the next record.
+// between two reconfigurations. Each epoch has a record that lists its members. A link is a signed proof that leads
+// from one record to the next.
 //
 // A follower trusts only the first epoch's record and the genesis state. It verifies all links, certificates, pieces of
 // blocks and states before its Machine sees them. It emits protocols.EventSuspect for the sender of a forgery. It reads
@@ -29,8 +30,8 @@
 // # Sources
 //
 // A follower pulls blocks from one peer, its upstream. It also asks a second peer for the latest certificate (PEEK). It
-// replaces an upstream that is silent, refuses or sends a forgery. It does the same if a block is still missing three
-// seconds after the block's certificate was seen. Sources are tried by ascending cost:
+// replaces an upstream that is silent, refuses or sends a forgery. It also replaces the upstream if a block is still
+// missing three seconds after the block's certificate was seen. Sources are tried by ascending cost:
 //
 //  1. the blocks of three preferred peers;
 //  2. a peer's state, and the blocks of the fallback peers;
@@ -72,10 +73,10 @@
 // A replica's work does not depend on the number of leaves. It signs once per period for each reader, and at most five
 // times a second on demand.
 //
-// A faulty primary can delay the answers by leaving a gap below a prepared slot. If a quorum lacks the missing slot,
-// the primary is replaced (decision 30 of package pbft). The primary may instead let only some correct replicas deliver
-// that slot, and withhold its own answer. The age then grows until the other replicas catch up, at a checkpoint or view
-// change.
+// A faulty primary can delay the answers by leaving a gap below a prepared slot. If a quorum of replicas lacks the slot
+// in that gap, the primary is replaced (decision 30 of package pbft). The primary may instead let only some correct
+// replicas deliver that slot, and withhold its own answer. The age then grows until the remaining correct replicas
+// catch up, at a checkpoint or view change.
 //
 // The guarantee has these limits:
 //

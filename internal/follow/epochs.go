@@ -73,7 +73,7 @@ func (f *Follower) onLinks(c call, m *Links) bool {
 		return f.epoch() > c.epoch
 	}
 	if err := f.learnLinks(m.Links); err != nil {
-		f.suspect(c.peer, err)
+		f.reportSuspect(c.peer, err)
 		return false
 	}
 	return f.epoch() > c.epoch

@@ -12,8 +12,8 @@ import (
 
 // maxSkipAttempts limits how often skipFixedPanics re-executes one block. The limit suffices to try all subsets of a
 // block with 8 operations. A block with more than maxSkipAttempts operations gets one attempt per operation, up to
-// maxSingleAttempts. That number is enough for a gateway's full batch.
-const maxSkipAttempts, maxSingleAttempts = 256, 1024
+// maxSingleSkipAttempts. That number is enough for a gateway's full batch.
+const maxSkipAttempts, maxSingleSkipAttempts = 256, 1024
 
 // skipFixedPanics tries to recover from a root mismatch that a bug fix has caused: an operation panicked on the
 // replicas, but succeeds in this program. Blocks do not mark the operations that panicked. skipFixedPanics therefore
@@ -27,7 +27,7 @@ func (m *machine) skipFixedPanics(
 		return false
 	}
 	parts := m.userParts(requests)
-	attempts := max(maxSkipAttempts, min(len(parts), maxSingleAttempts))
+	attempts := max(maxSkipAttempts, min(len(parts), maxSingleSkipAttempts))
 	subsets := [][]operationPart{nil} // breadth-first queue of the subsets tried so far, each sorted like parts
 	for next := 0; next < len(subsets); next++ {
 		base, first := subsets[next], 0
@@ -49,7 +49,7 @@ func (m *machine) skipFixedPanics(
 }
 
 // operationPart is one call of the user's code in a block; see divergence.PartSkipper.
-type operationPart struct{ request, part int }
+type operationPart struct{ requestIndex, partIndex int }
 
 func (m *machine) userParts(requests []protocols.Request) (parts []operationPart) {
 	for i := range requests {

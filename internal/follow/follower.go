@@ -45,15 +45,15 @@ type Follower struct {
 	stateCert        *smr.Certificate // the certificate of the current state
 	nextBlock        blockAssembly
 	backlog          backlog
-	store            store
+	store            pieceStore
 	stopped          bool
 
-	mismatch       *mismatch // while this is set, the field stopped is true
-	stateDiscarded bool      // the follower waits for a state that current validators certified
-	forgeableUpTo  uint64    // received data up to this ledger position may have been signed with retired keys
+	mismatch       *rootMismatch // while this is set, the field stopped is true
+	stateDiscarded bool          // the follower waits for a state that current validators certified
+	forgeableUpTo  uint64        // received data up to this ledger position may have been signed with retired keys
 
-	lag         lag
-	peers       peers
+	lag         lagTracker
+	peers       peerTracker
 	upstream    upstream
 	urgentPull  urgentPull
 	transfer    transfer
@@ -80,8 +80,8 @@ var (
 
 // optionalTime is the time of an event that may not have happened yet.
 type optionalTime struct {
-	at  protocols.Time
-	set bool
+	at    protocols.Time
+	isSet bool
 }
 
 // call identifies a request that awaits its reply. The zero value means that no request is outstanding.
@@ -114,7 +114,7 @@ func New(c Config) *Follower {
 	return &Follower{
 		cfg: c, trail: epoch.NewTrail(c.Founding), stateCert: new(smr.Certificate),
 		upstream: upstream{peer: protocols.Nobody, timeout: minTimeout, replyByteLimit: minReplyBytes},
-		peers:    peers{peerAhead: protocols.Nobody},
+		peers:    peerTracker{peerAhead: protocols.Nobody},
 	}
 }
 
@@ -212,7 +212,7 @@ func (f *Follower) HandleTimeout(t protocols.Timer) bool {
 			f.tickPeers()
 			f.tickUpstream()
 			f.tickTransfer()
-			f.tickDiscarded()
+			f.tickDiscardedState()
 			f.tickPadding()
 		}
 	}
@@ -223,7 +223,7 @@ func (f *Follower) HandleTimeout(t protocols.Timer) bool {
 // sendPending runs at the end of every handler. It sends the replies and requests that have become possible.
 func (f *Follower) sendPending() {
 	f.finishTransfer()
-	f.answerParked()
+	f.answerParkedPullsOnNewData()
 	if f.cfg.Peers != nil && !f.stopped {
 		f.pull()
 		f.pullUrgently()
@@ -242,8 +242,9 @@ func (f *Follower) wakeAt(t protocols.Time) {
 
 func (f *Follower) since(t protocols.Time) time.Duration { return f.env.Now().Sub(t) }
 
-// suspect reports the sender of a forgery. That peer is then chosen as the upstream only if no other peer is left.
-func (f *Follower) suspect(from protocols.NodeID, err error) {
+// reportSuspect reports the sender of a forgery. That peer is then chosen as the upstream only if no other peer is
+// left.
+func (f *Follower) reportSuspect(from protocols.NodeID, err error) {
 	f.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Note: err.Error()})
 	f.countForgery(from)
 }
@@ -255,7 +256,7 @@ func (f *Follower) countForgery(from protocols.NodeID) {
 	s.Suspects = s.Suspects[max(0, len(s.Suspects)-maxSuspects):]
 }
 
-// noteAnyReply records a reply that need not carry any blocks. If Config.Sources is set, the mere reply counts as
+// noteAnyReply records a reply, whether or not it carries blocks. If Config.Sources is set, such a reply counts as
 // contact with a validator only if it comes from a peer that Config.Sources lists.
 func (f *Follower) noteAnyReply(peer protocols.NodeID, ageMS uint32) {
 	if f.cfg.Sources == nil || slices.Contains(f.cfg.Sources(), peer) {
@@ -266,7 +267,7 @@ func (f *Follower) noteAnyReply(peer protocols.NodeID, ageMS uint32) {
 // noteContact records a reply from a peer that last had contact with a validator ageMS milliseconds ago.
 func (f *Follower) noteContact(peer protocols.NodeID, ageMS uint32) {
 	at := f.env.Now().Add(-time.Duration(ageMS) * time.Millisecond)
-	if ageMS != math.MaxUint32 && (!f.lastContact.set || at >= f.lastContact.at) {
+	if ageMS != math.MaxUint32 && (!f.lastContact.isSet || at >= f.lastContact.at) {
 		f.lastContact, f.contactPeer = optionalTime{at, true}, peer
 	}
 }
@@ -279,7 +280,7 @@ func (f *Follower) contactAgeMS() uint32 {
 		return math.MaxUint32
 	case f.cfg.Peers == nil:
 		return 0
-	case !f.lastContact.set:
+	case !f.lastContact.isSet:
 		return math.MaxUint32
 	}
 	return uint32(min(f.since(f.lastContact.at).Milliseconds(), math.MaxUint32))
@@ -288,14 +289,14 @@ func (f *Follower) contactAgeMS() uint32 {
 // Status returns the follower's position and counters.
 func (f *Follower) Status() Status {
 	age := func(t optionalTime) *int64 {
-		if !t.set {
+		if !t.isSet {
 			return nil
 		}
 		ms := f.since(t.at).Milliseconds()
 		return &ms
 	}
 	s := f.status
-	s.Applied, s.Epoch, s.Peers = f.stateCert.Applied, f.epoch(), f.server.subscribers
+	s.Applied, s.Epoch, s.Peers = f.stateCert.Applied, f.epoch(), f.server.subscriberCount
 	s.AgeMS, s.ContactAgeMS = age(f.lastAdvance), age(f.lastContact)
 	s.ProvedAgeMS, s.ProofExpected = age(f.prover.vouchedAt), f.expectsProofs()
 	if err := f.Confirmed(); err != nil {
@@ -306,7 +307,7 @@ func (f *Follower) Status() Status {
 		s.Root = hex.EncodeToString(f.stateCert.Root[:])
 	}
 	switch {
-	case !f.lastContact.set || f.since(f.lastContact.at) > contactTimeout:
+	case !f.lastContact.isSet || f.since(f.lastContact.at) > contactTimeout:
 		s.Upstream = protocols.Nobody
 	case f.upstream.responsive && f.lag.gossipWait == 0:
 		s.Upstream = f.upstream.peer
@@ -325,7 +326,7 @@ func (f *Follower) Bounds(dst []protocols.Bound) []protocols.Bound {
 		bound("pieces that wait for earlier blocks", len(f.nextBlock.waitingPieces), maxWaitingPieces),
 		bound("bytes that wait for earlier blocks", f.nextBlock.waitingBytes, maxWaitingBytes),
 		bound("bytes that wait for signature checks", f.backlog.bytes, maxBacklogBytes),
-		bound("bytes of retained blocks", f.store.bytes, f.store.limit),
+		bound("bytes of retained blocks", f.store.bytes, f.store.maxBytes),
 		bound("accounts of served peers", len(f.server.accounts), f.maxAccounts()),
 		bound("open challenges", len(f.prover.challenges), maxChallenges),
 		bound("requests that wait for a proof of age", f.prover.unansweredCount, f.maxUnansweredProofs()),

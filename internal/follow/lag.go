@@ -19,9 +19,9 @@ const (
 	maxAwaitedBytes = 4 << 20
 )
 
-// lag tracks which missing requests are overdue. It uses only verified certificates, so a Byzantine peer cannot make
-// the follower appear to be behind.
-type lag struct {
+// lagTracker tracks which missing requests are overdue. It uses only verified certificates, so a Byzantine peer cannot
+// make the follower appear to be behind.
+type lagTracker struct {
 	gossipWait  time.Duration
 	sightings   []headSighting // ascending
 	duePosition uint64         // the position that the follower should have reached
@@ -42,7 +42,7 @@ func (f *Follower) SetPatience(d time.Duration) {
 	f.lag.gossipWait = d
 }
 
-func (l *lag) gracePeriod() time.Duration { return cmp.Or(l.gossipWait, defaultLagGrace) }
+func (l *lagTracker) gracePeriod() time.Duration { return cmp.Or(l.gossipWait, defaultLagGrace) }
 
 // noteHead records that a valid certificate has been seen for the given ledger position.
 func (f *Follower) noteHead(position uint64) {
@@ -55,7 +55,7 @@ func (f *Follower) noteHead(position uint64) {
 		l.duePosition = max(l.duePosition, position-min(position, maxAwaitedBytes/size))
 	}
 	switch n := len(l.sightings); {
-	case position <= f.position():
+	case position <= f.receivedPosition():
 	case n == maxSightings || n > 0 && f.since(l.sightings[n-1].seenAt) < l.gracePeriod()/maxSightings:
 		l.sightings[n-1].position = position
 	default:
@@ -66,17 +66,17 @@ func (f *Follower) noteHead(position uint64) {
 // isOverdue reports whether the follower still lacks ordered requests that should have arrived by now.
 func (f *Follower) isOverdue() bool {
 	l := &f.lag
-	for len(l.sightings) > 0 && (l.sightings[0].position <= f.position() ||
+	for len(l.sightings) > 0 && (l.sightings[0].position <= f.receivedPosition() ||
 		f.since(l.sightings[0].seenAt) >= l.gracePeriod()) {
 		l.duePosition, l.sightings = max(l.duePosition, l.sightings[0].position), l.sightings[1:]
 	}
-	return l.duePosition > f.position()
+	return l.duePosition > f.receivedPosition()
 }
 
-// lastOverdue returns the position of the last overdue request that is missing. A single PULL covers all gaps up to
-// that position, because gossip can leave many gaps per round trip.
-func (f *Follower) lastOverdue() uint64 {
-	last, held := f.lag.duePosition, f.position()
+// lastOverduePosition returns the position of the last overdue request that is missing. A single PULL covers all gaps
+// up to that position, because gossip can leave many gaps per round trip.
+func (f *Follower) lastOverduePosition() uint64 {
+	last, held := f.lag.duePosition, f.receivedPosition()
 	for i := range f.nextBlock.waitingPieces {
 		s := &f.nextBlock.waitingPieces[i]
 		if s.start > held {

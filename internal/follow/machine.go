@@ -84,8 +84,8 @@ func (m *machine) execute(
 		r := &requests[i]
 		a.Charge(protocols.OpApply, wrapper.PlainSize(r.Op))
 		var parts []int
-		for ; len(skipped) > 0 && skipped[0].request == i; skipped = skipped[1:] {
-			parts = append(parts, skipped[0].part)
+		for ; len(skipped) > 0 && skipped[0].requestIndex == i; skipped = skipped[1:] {
+			parts = append(parts, skipped[0].partIndex)
 		}
 		if attributed != nil {
 			attributed.ApplyFrom(r.Client, r.Op, verify)

@@ -54,7 +54,7 @@ type Pull struct {
 type Blocks struct {
 	ID     uint64
 	Pieces []Encoded
-	// Latest is the sender's latest certificate if Pull.Limit cut the reply short.
+	// Latest is the sender's latest certificate. It is set if the reply was truncated to Pull.Limit.
 	Latest *smr.Certificate
 	// ContactAgeMS has the same meaning as [Head.ContactAgeMS].
 	ContactAgeMS uint32

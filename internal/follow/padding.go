@@ -23,7 +23,7 @@ type padder struct {
 	answeredBy    protocols.Group // replicas that reported an unfinished block
 	blockLength   uint32
 	missingNoOps  uint32 // no-ops still to order; starts at the largest number that a replica reported
-	inFlight      int
+	noOpsInFlight int
 }
 
 // tickPadding asks the replicas about their unfinished block if no block has been certified for a while.
@@ -33,10 +33,10 @@ func (f *Follower) tickPadding() {
 		return
 	}
 	if p.head != f.status.Head {
-		*p = padder{head: f.status.Head, inFlight: p.inFlight}
+		*p = padder{head: f.status.Head, noOpsInFlight: p.noOpsInFlight}
 		return
 	}
-	if p.idleTime += tickPeriod; p.idleTime < f.cfg.PadAfter() || p.inFlight > 0 {
+	if p.idleTime += tickPeriod; p.idleTime < f.cfg.PadAfter() || p.noOpsInFlight > 0 {
 		return
 	}
 	*p = padder{head: p.head}
@@ -60,18 +60,18 @@ func (f *Follower) onUnfinished(from protocols.NodeID, missing uint32) {
 	}
 	p.answeredBy, p.missingNoOps = append(p.answeredBy, from), max(p.missingNoOps, missing)
 	if p.answersNeeded--; p.answersNeeded == 0 {
-		f.pad()
+		f.orderNoOps()
 	}
 }
 
-func (f *Follower) pad() {
-	for p := &f.padder; p.missingNoOps > 0 && p.inFlight < maxNoOpsInFlight; {
-		p.missingNoOps, p.inFlight = p.missingNoOps-1, p.inFlight+1
+func (f *Follower) orderNoOps() {
+	for p := &f.padder; p.missingNoOps > 0 && p.noOpsInFlight < maxNoOpsInFlight; {
+		p.missingNoOps, p.noOpsInFlight = p.missingNoOps-1, p.noOpsInFlight+1
 		f.cfg.Order([]byte(padding.NoOp), func(_ []byte, err error) {
-			if p.inFlight--; err != nil {
+			if p.noOpsInFlight--; err != nil {
 				p.missingNoOps = 0
 			}
-			f.pad()
+			f.orderNoOps()
 		})
 	}
 }

@@ -21,8 +21,8 @@ const (
 	preferredPeersToTry = 3
 )
 
-// peers tracks the nodes from which a follower can pull blocks. One of them at a time is chosen as the upstream.
-type peers struct {
+// peerTracker tracks the nodes from which a follower can pull blocks. One of them at a time is chosen as the upstream.
+type peerTracker struct {
 	preferred, fallback  protocols.Group
 	tried                protocols.Group  // peers that have failed as the upstream; cleared once all have been tried
 	peerAhead            protocols.NodeID // the last peer whose certificate showed that it is ahead of this follower
@@ -38,7 +38,7 @@ type peers struct {
 	witnessHasAnswered bool
 
 	preferredOrder, fallbackOrder peerShuffler
-	peeksAtFallback               bool
+	lastPeekWasFallback           bool
 }
 
 // peerShuffler draws peers at random without replacement, so that b Byzantine peers cannot be drawn more than 2b times
@@ -78,7 +78,7 @@ func (r *recentCalls) close(from protocols.NodeID, id uint64) (call, bool) {
 	return call{}, false
 }
 
-// SetBarred sets the relays that this follower avoids, and advises its peers to avoid.
+// SetBarred sets the relays that this follower avoids. The follower also advises its peers to avoid these relays.
 func (f *Follower) SetBarred(ids protocols.Group) { f.peers.barred = ids }
 
 func (f *Follower) refreshPeers() {
@@ -92,7 +92,7 @@ func (f *Follower) refreshPeers() {
 	f.peers.preferred, f.peers.fallback = others(preferred), others(fallback)
 }
 
-func (p *peers) has(id protocols.NodeID) bool {
+func (p *peerTracker) has(id protocols.NodeID) bool {
 	return slices.Contains(p.preferred, id) || slices.Contains(p.fallback, id)
 }
 
@@ -148,7 +148,7 @@ func (f *Follower) tickPeers() {
 	f.refreshPeers()
 	p := &f.peers
 	p.inquiredPeers = p.inquiredPeers[:0]
-	if f.cfg.Sources != nil && (!f.lastContact.set || f.since(f.lastContact.at) > contactTimeout/3) {
+	if f.cfg.Sources != nil && (!f.lastContact.isSet || f.since(f.lastContact.at) > contactTimeout/3) {
 		if sources := f.cfg.Sources(); len(sources) > 0 {
 			p.sourceIndex = (p.sourceIndex + 1) % len(sources)
 			f.peek(sources[p.sourceIndex])
@@ -158,9 +158,9 @@ func (f *Follower) tickPeers() {
 		return
 	}
 	p.ticksUntilPeek = int(min(peekPeriod, f.lag.gracePeriod()) / tickPeriod)
-	p.peeksAtFallback = len(p.fallback) > 0 && (len(p.preferred) == 0 || !p.peeksAtFallback)
+	p.lastPeekWasFallback = len(p.fallback) > 0 && (len(p.preferred) == 0 || !p.lastPeekWasFallback)
 	switch {
-	case p.peeksAtFallback:
+	case p.lastPeekWasFallback:
 		f.peek(p.fallbackOrder.next(f.env.Rand(), p.fallback, f.upstream.peer))
 	case len(p.preferred) > 0:
 		f.peek(f.nextWitness())
@@ -172,7 +172,7 @@ func (f *Follower) tickPeers() {
 // witness is replaced sooner, because it may collude with the upstream.
 func (f *Follower) nextWitness() protocols.NodeID {
 	p, tenure := &f.peers, maxWitnessTime
-	if !f.lastAdvance.set || f.since(f.lastAdvance.at) > peekPeriod {
+	if !f.lastAdvance.isSet || f.since(f.lastAdvance.at) > peekPeriod {
 		tenure /= 3
 	}
 	if !p.witnessHasAnswered || p.witness == f.upstream.peer || f.since(p.witnessChosenAt) >= tenure ||
@@ -220,11 +220,11 @@ func (f *Follower) onPeekReply(c call, m protocols.WireMessage) {
 // A certificate of an unknown epoch is treated as a forgery, because a correct peer would first have sent the proof of
 // that epoch.
 func (f *Follower) onLatestCertificate(from protocols.NodeID, c *smr.Certificate) bool {
-	if c == nil || c.Applied <= f.position() {
+	if c == nil || c.Applied <= f.receivedPosition() {
 		return false
 	}
-	if err := f.verify(c); err != nil {
-		f.suspect(from, err)
+	if err := f.verifyCertificate(c); err != nil {
+		f.reportSuspect(from, err)
 		return false
 	}
 	f.noteHead(c.Applied)

@@ -12,11 +12,11 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// A block is split into pieces of about pieceBytes. A piece is larger only if it cannot be split, because it holds a
-// single request, or a variable-length (coalesced) block of package smr.
+// A block is split into pieces of about targetPieceBytes. A piece is larger only if it cannot be split, because it
+// holds a single request, or a variable-length (coalesced) block of package smr.
 const (
-	pieceBytes    = 32 << 10
-	maxPieceBytes = protocols.MaxOperation + 256<<10
+	targetPieceBytes = 32 << 10
+	maxPieceBytes    = protocols.MaxOperation + 256<<10
 )
 
 // verifiedPiece is a verified piece. It holds the requests at the positions from start+1 to end.
@@ -40,7 +40,7 @@ func newVerifiedPiece(p *Piece, total uint64, encoded []byte) verifiedPiece {
 // verifyPiece checks a piece's certificate and its Merkle path.
 func (f *Follower) verifyPiece(p *Piece, encoded []byte) (verifiedPiece, error) {
 	c, auth := &p.Certificate, f.env.Auth()
-	if err := f.verify(c); err != nil {
+	if err := f.verifyCertificate(c); err != nil {
 		return verifiedPiece{}, err
 	}
 	// Determine the number of requests in the block, which a Merkle path does not authenticate. A piece without a path is
@@ -60,8 +60,8 @@ func (f *Follower) verifyPiece(p *Piece, encoded []byte) (verifiedPiece, error) 
 	return newVerifiedPiece(p, total, encoded), nil
 }
 
-// verify checks a certificate. It skips the work if c is identical to the last certificate that it accepted.
-func (f *Follower) verify(c *smr.Certificate) error {
+// verifyCertificate checks a certificate. It skips the work if c is identical to the last certificate that it accepted.
+func (f *Follower) verifyCertificate(c *smr.Certificate) error {
 	if v := f.lastVerifiedCert; v != nil && v.Applied == c.Applied && v.Epoch == c.Epoch && v.Block == c.Block &&
 		v.Root == c.Root && v.State == c.State && slices.Equal(v.Signers, c.Signers) &&
 		slices.EqualFunc(v.Signatures, c.Signatures, bytes.Equal) {
@@ -109,7 +109,7 @@ func (f *Follower) encodeBlock(c *smr.Certificate, block []protocols.Request) (l
 func requestsPerPiece(requests []protocols.Request) int {
 	size := 0
 	for i := range requests {
-		if size += requests[i].Msgsize(); size > pieceBytes && i > 0 {
+		if size += requests[i].Msgsize(); size > targetPieceBytes && i > 0 {
 			return i
 		}
 	}

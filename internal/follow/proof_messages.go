@@ -43,7 +43,7 @@ type Voucher struct {
 	Signature []byte `msg:",limit=64"`
 }
 
-func proofTypes() []protocols.MessageType {
+func proofMessageTypes() []protocols.MessageType {
 	get, proof := newMessageType[GetProof]("GET-PROOF"), newMessageType[AgeProof]("AGE-PROOF")
 	get.Since, proof.Since = vouch.Since, vouch.Since
 	return []protocols.MessageType{get, proof}

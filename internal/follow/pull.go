@@ -25,11 +25,11 @@ const (
 
 // upstream is the peer that blocks are pulled from. One PULL is outstanding at a time.
 type upstream struct {
-	peer       protocols.NodeID
-	chosenAt   protocols.Time
-	responsive bool // the peer has answered since it was chosen
-	mustSwitch bool // the next PULL goes to another peer
-	failures   int  // number of consecutive peers that failed
+	peer            protocols.NodeID
+	chosenAt        protocols.Time
+	responsive      bool // the peer has answered since it was chosen
+	mustSwitch      bool // the next PULL goes to another peer
+	failedPeerCount int  // number of consecutive peers that failed
 
 	call           call
 	request        *Pull
@@ -43,7 +43,7 @@ type upstream struct {
 func (f *Follower) pull() {
 	u, overdue := &f.upstream, f.isOverdue()
 	switch {
-	case u.call.isOpen(), f.stateDiscarded, f.backlog.bytes >= pullBacklogBytes:
+	case u.call.isOpen(), f.stateDiscarded, f.backlog.bytes >= stopPullingBacklogBytes:
 		return
 	case f.lag.gossipWait > 0 && !overdue:
 		f.resetFailures()
@@ -60,14 +60,14 @@ func (f *Follower) pull() {
 	}
 	if u.peer == protocols.Nobody {
 		u.notBefore = f.env.Now().Add(tickPeriod)
-		f.escalate()
+		f.tryCostlierSource()
 		return
 	}
 	u.call = f.newCall(u.peer)
-	u.request = &Pull{ID: u.call.id, Epoch: u.call.epoch, After: f.position(), Limit: u.replyByteLimit}
+	u.request = &Pull{ID: u.call.id, Epoch: u.call.epoch, After: f.receivedPosition(), Limit: u.replyByteLimit}
 	u.request.Wait = u.responsive && !overdue
 	if f.lag.gossipWait > 0 {
-		u.request.Until = f.lastOverdue()
+		u.request.Until = f.lastOverduePosition()
 	}
 	f.cfg.Send(u.peer, u.request)
 }
@@ -114,7 +114,7 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 		}
 		u.responsive = true
 		f.noteAnyReply(c.peer, m.ContactAgeMS)
-		progress := len(m.Pieces) > 0 && f.position() > u.request.After
+		progress := len(m.Pieces) > 0 && f.receivedPosition() > u.request.After
 		if progress {
 			f.noteContact(c.peer, m.ContactAgeMS)
 		} else if f.isOverdue() {
@@ -151,7 +151,7 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 func (f *Follower) onBlocks(from protocols.NodeID, m *Blocks) bool {
 	for _, piece := range m.Pieces {
 		if err := f.addEncoded(piece.Bytes, &f.status.Pulled); err != nil {
-			f.suspect(from, err)
+			f.reportSuspect(from, err)
 			return false
 		}
 	}
@@ -207,23 +207,23 @@ func (f *Follower) tickUpstream() {
 // failures.
 func (f *Follower) onUpstreamFailure() {
 	u := &f.upstream
-	delay := retryDelay * time.Duration(min(u.failures, 4)*min(u.failures, 4))
-	u.failures, u.responsive = u.failures+1, false
+	delay := retryDelay * time.Duration(min(u.failedPeerCount, 4)*min(u.failedPeerCount, 4))
+	u.failedPeerCount, u.responsive = u.failedPeerCount+1, false
 	f.peers.tried = append(f.peers.tried, u.peer)
-	if f.escalate(); f.transfer.active {
+	if f.tryCostlierSource(); f.transfer.active {
 		delay = peekPeriod
 	}
 	u.notBefore = f.env.Now().Add(delay)
 }
 
-// escalate falls back to more expensive sources once enough peers have failed: first a state transfer from a peer, and
-// then reading from the replicas.
-func (f *Follower) escalate() {
+// tryCostlierSource falls back to more expensive sources once enough peers have failed: first a state transfer from a
+// peer, and then reading from the replicas.
+func (f *Follower) tryCostlierSource() {
 	tries := min(preferredPeersToTry, len(f.peers.preferred))
-	if f.upstream.failures >= tries {
+	if f.upstream.failedPeerCount >= tries {
 		f.startTransfer()
 	}
-	if f.upstream.failures >= tries+len(f.peers.fallback) && f.cfg.Reader && !f.transfer.active {
+	if f.upstream.failedPeerCount >= tries+len(f.peers.fallback) && f.cfg.Reader && !f.transfer.active {
 		f.startReader()
 	}
 }
@@ -232,7 +232,7 @@ func (f *Follower) escalate() {
 // fallback to reading from the replicas, unless a discarded state must still be replaced.
 func (f *Follower) resetFailures() {
 	u, p := &f.upstream, &f.peers
-	u.failures, u.notBefore, p.tried, f.transfer.stateHolders = 0, 0, p.tried[:0], nil
+	u.failedPeerCount, u.notBefore, p.tried, f.transfer.stateHolders = 0, 0, p.tried[:0], nil
 	if f.cfg.Peers != nil && !f.stateDiscarded {
 		f.stopReader()
 	}

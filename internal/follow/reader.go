@@ -65,11 +65,12 @@ func (f *Follower) stopReader() {
 	}
 }
 
-// onReaderBlock handles a block that the reader has verified. The reader skips blocks only if there is no Machine.
+// onReaderBlock handles a block that the reader has verified. The reader skips blocks only if the follower has no
+// Machine.
 func (f *Follower) onReaderBlock(c *smr.Certificate, requests []protocols.Request, _ *smr.BlockTree) {
 	s := newVerifiedPiece(&Piece{Certificate: *c, Requests: requests}, uint64(len(requests)), nil)
-	if s.start > f.position() {
-		f.nextBlock.restart()
+	if s.start > f.receivedPosition() {
+		f.nextBlock.discardPartialBlock()
 	}
 	f.extendBlock(s, &f.status.Pulled)
 	f.drainWaitingPieces()
@@ -81,7 +82,7 @@ func (f *Follower) onReplicaMessage(e *protocols.Envelope, m protocols.Message) 
 			return
 		}
 		if err := f.learnLinks(links.Links); err != nil {
-			f.suspect(e.From, err)
+			f.reportSuspect(e.From, err)
 		}
 		return
 	}

@@ -12,16 +12,16 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// inquiryTicks applies after the Machine has rejected a certified block, when the follower asks its peers whether that
-// block's epoch has ended. It is the number of ticks to wait for an answer after the last peer was asked.
-const inquiryTicks = 3
+// After the Machine has rejected a certified block, the follower asks its peers whether that block's epoch has ended.
+// inquiryTimeoutTicks is the number of ticks to wait for an answer after the last peer was asked.
+const inquiryTimeoutTicks = 3
 
 var errDiscarded = errors.New("the state may have been forged with retired keys; it was discarded and is being fetched again")
 
-// mismatch records a certified block that the Machine has rejected. Normally the follower must then stop permanently.
-// However, the block may have been forged with the keys of retired validators. The follower therefore first asks
-// whether the block's epoch has ended. It asks all its peers or, if it has none, the replicas.
-type mismatch struct {
+// rootMismatch records a certified block that the Machine has rejected. Normally the follower must then stop
+// permanently. However, the block may have been forged with the keys of retired validators. The follower therefore
+// first asks whether the block's epoch has ended. It asks all its peers or, if it has none, the replicas.
+type rootMismatch struct {
 	certificate  *smr.Certificate
 	err          error
 	unaskedPeers protocols.Group
@@ -49,11 +49,11 @@ func (f *Follower) onMismatch(c *smr.Certificate, err error) {
 	case f.mayBeForged(c):
 		f.discardState(fmt.Errorf("block %d does not follow from state %d", c.Applied, f.stateCert.Applied))
 	case f.cfg.Reconfigurable:
-		f.halt()
+		f.suspend()
 		f.upstream.call = call{}
-		f.mismatch = &mismatch{certificate: c, err: err, unaskedPeers: slices.Concat(f.peers.fallback, f.peers.preferred)}
+		f.mismatch = &rootMismatch{certificate: c, err: err, unaskedPeers: slices.Concat(f.peers.fallback, f.peers.preferred)}
 	default:
-		f.stop(c, err)
+		f.stopOnDivergence(c, err)
 	}
 }
 
@@ -80,9 +80,9 @@ func (f *Follower) tickMismatch() {
 	if m.unaskedPeers = m.unaskedPeers[n:]; n > 0 {
 		return
 	}
-	if m.ticksWaited++; m.ticksWaited == inquiryTicks {
+	if m.ticksWaited++; m.ticksWaited == inquiryTimeoutTicks {
 		f.mismatch = nil
-		f.stop(m.certificate, m.err)
+		f.stopOnDivergence(m.certificate, m.err)
 	}
 }
 
@@ -107,7 +107,7 @@ func (f *Follower) recheckAfterEpoch(ended uint64) {
 
 // dropUnapplied drops all certificates and pieces that have not been applied to the state.
 func (f *Follower) dropUnapplied() {
-	f.nextBlock, f.backlog, f.lag = blockAssembly{}, backlog{}, lag{gossipWait: f.lag.gossipWait}
+	f.nextBlock, f.backlog, f.lag = blockAssembly{}, backlog{}, lagTracker{gossipWait: f.lag.gossipWait}
 	f.status.Head = f.stateCert.Applied
 }
 
@@ -115,9 +115,9 @@ func (f *Follower) dropUnapplied() {
 // has adopted a state that current validators certified, so the same forged blocks cannot be applied again. The sender
 // is not reported as a suspect, because it may be a correct peer that was itself deceived.
 func (f *Follower) discardState(cause error) {
-	f.halt()
+	f.suspend()
 	f.stopped, f.mismatch, f.upstream.call = false, nil, call{}
-	f.stateCert, f.store = new(smr.Certificate), store{}
+	f.stateCert, f.store = new(smr.Certificate), pieceStore{}
 	f.server.snapshot.release()
 	f.dropUnapplied()
 	f.status.Discarded++
@@ -125,7 +125,7 @@ func (f *Follower) discardState(cause error) {
 	if m := f.cfg.Machine; m != nil {
 		f.stateDiscarded = true
 		if err := m.Adopt(f.stateCert, f.cfg.Config(f.cfg.Founding).NewApplication()); err != nil {
-			f.stop(f.stateCert, err)
+			f.stopOnDivergence(f.stateCert, err)
 		}
 	}
 	if f.cfg.Reader || f.cfg.Peers == nil {
@@ -133,9 +133,9 @@ func (f *Follower) discardState(cause error) {
 	}
 }
 
-// tickDiscarded asks the peers in turn for a state to replace the discarded state. It does nothing if the follower is
-// already fetching a state from the replicas.
-func (f *Follower) tickDiscarded() {
+// tickDiscardedState asks the peers in turn for a state to replace the discarded state. It does nothing if the follower
+// is already fetching a state from the replicas.
+func (f *Follower) tickDiscardedState() {
 	if t := &f.transfer; f.stateDiscarded && f.reader == nil {
 		t.endPass()
 		peers := slices.Concat(f.peers.preferred, f.peers.fallback)

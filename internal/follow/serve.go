@@ -21,18 +21,18 @@ const (
 	minRequestCostBytes = 1 << 10
 	// subscriptionIdleTimeout is the idle time after which a peer no longer counts towards Config.MaxPeers.
 	subscriptionIdleTimeout = 5 * time.Second
-	// reservedAccounts is the number of extra peerAccount entries for the nodes in Config.Peers, so that leaves cannot
-	// lock out relays.
-	reservedAccounts = 256
+	// reservedAccountCount is the number of extra peerAccount entries for the nodes in Config.Peers, so that leaves
+	// cannot lock out relays.
+	reservedAccountCount = 256
 )
 
 // server holds the state for serving other followers: each peer's resource usage, and the shared snapshot.
 type server struct {
-	accounts    []*peerAccount // in order of arrival
-	byPeer      map[protocols.NodeID]*peerAccount
-	subscribers int
-	hasNewData  bool // a block or an epoch has arrived since the waiting PULLs were last checked
-	snapshot    snapshot
+	accounts        []*peerAccount // in order of arrival
+	accountsByPeer  map[protocols.NodeID]*peerAccount
+	subscriberCount int
+	hasNewData      bool // a block or an epoch has arrived since the waiting PULLs were last checked
+	snapshot        snapshot
 }
 
 type peerAccount struct {
@@ -50,7 +50,7 @@ type peerAccount struct {
 // Serve answers a request from another follower. It calls reply exactly once, possibly after Serve has returned. Limits
 // apply per sender. If a sender already has a PULL waiting, a second PULL causes the first to be answered at once.
 func (f *Follower) Serve(from protocols.NodeID, m protocols.WireMessage, reply func(protocols.WireMessage)) {
-	a, refusal := f.admit(from, m)
+	a, refusal := f.admitRequest(from, m)
 	if refusal != nil {
 		reply(refusal)
 		return
@@ -62,10 +62,10 @@ func (f *Follower) Serve(from protocols.NodeID, m protocols.WireMessage, reply f
 	}
 	switch m := m.(type) {
 	case *Pull:
-		f.unpark(a)
+		f.answerParkedPull(a)
 		a.parkedPull, a.parkedAt, a.reply = m, f.env.Now(), charged
 		if !m.Wait || f.hasNewDataFor(m) {
-			f.unpark(a)
+			f.answerParkedPull(a)
 		}
 	case *Peek:
 		charged(f.answerPeek(m.ID, m.Epoch))
@@ -80,26 +80,26 @@ func (f *Follower) Serve(from protocols.NodeID, m protocols.WireMessage, reply f
 	}
 }
 
-func (f *Follower) maxAccounts() int { return 2*f.cfg.MaxPeers + reservedAccounts }
+func (f *Follower) maxAccounts() int { return 2*f.cfg.MaxPeers + reservedAccountCount }
 
-// admit charges a request to its sender's byte budget, or returns a refusal if a limit is reached. A peer that sends
-// only PEEK and GET-PROOF does not count towards Config.MaxPeers.
-func (f *Follower) admit(from protocols.NodeID, m protocols.WireMessage) (*peerAccount, *Refused) {
+// admitRequest charges a request to its sender's byte budget, or returns a refusal if a limit is reached. A peer that
+// sends only PEEK and GET-PROOF does not count towards Config.MaxPeers.
+func (f *Follower) admitRequest(from protocols.NodeID, m protocols.WireMessage) (*peerAccount, *Refused) {
 	s, id := &f.server, idOf(m)
 	if f.stopped {
 		return nil, f.refuse(id, "this follower has stopped, because its state differs from the certified state")
 	}
-	a, subscribes := s.byPeer[from], m.Tag() != tagPeek && m.Tag() != tagGetProof
+	a, subscribes := s.accountsByPeer[from], m.Tag() != tagPeek && m.Tag() != tagGetProof
 	joins := subscribes && (a == nil || !a.subscribed)
-	full := joins && s.subscribers >= f.cfg.MaxPeers || a == nil && len(s.accounts) >= 2*f.cfg.MaxPeers
+	full := joins && s.subscriberCount >= f.cfg.MaxPeers || a == nil && len(s.accounts) >= 2*f.cfg.MaxPeers
 	if full && (!f.peers.has(from) || len(s.accounts) >= f.maxAccounts()) {
 		return nil, f.refuse(id, "the limit of %d peers is reached; use another relay, or add relays", f.cfg.MaxPeers)
 	}
 	if a == nil {
-		if a = (&peerAccount{peer: from}); s.byPeer == nil {
-			s.byPeer = make(map[protocols.NodeID]*peerAccount)
+		if a = (&peerAccount{peer: from}); s.accountsByPeer == nil {
+			s.accountsByPeer = make(map[protocols.NodeID]*peerAccount)
 		}
-		s.accounts, s.byPeer[from] = append(s.accounts, a), a
+		s.accounts, s.accountsByPeer[from] = append(s.accounts, a), a
 	}
 	if a.spentBytes >= peerBytesPerTick {
 		refusal := f.refuse(id, "the limit of %d MiB per second and peer is reached; retry later", peerBytesPerTick>>20)
@@ -108,7 +108,7 @@ func (f *Follower) admit(from protocols.NodeID, m protocols.WireMessage) (*peerA
 	}
 	a.spentBytes += max(minRequestCostBytes, m.Msgsize())
 	if joins {
-		s.subscribers++
+		s.subscriberCount++
 	}
 	if subscribes {
 		a.subscribed, a.lastRequestAt = true, f.env.Now()
@@ -146,11 +146,11 @@ func (f *Follower) hasNewDataFor(m *Pull) bool {
 	return m.After < f.stateCert.Applied || m.Epoch < f.epoch()
 }
 
-func replyLimit(asked uint32) int { return int(min(max(asked, minReplyBytes), maxReplyBytes)) }
+func clampReplyBytes(asked uint32) int { return int(min(max(asked, minReplyBytes), maxReplyBytes)) }
 
 func (f *Follower) answerPull(m *Pull) protocols.WireMessage {
 	until := min(cmp.Or(m.Until, f.stateCert.Applied), f.stateCert.Applied)
-	pieces, end := f.store.read(m.After, until, replyLimit(m.Limit))
+	pieces, end := f.store.read(m.After, until, clampReplyBytes(m.Limit))
 	switch {
 	case m.Epoch < f.epoch() || len(pieces) == 0 && end < until:
 		return f.answerPeek(m.ID, m.Epoch)
@@ -160,22 +160,22 @@ func (f *Follower) answerPull(m *Pull) protocols.WireMessage {
 	return &Blocks{ID: m.ID, Pieces: pieces, ContactAgeMS: f.contactAgeMS()}
 }
 
-// unpark answers a peer's waiting PULL, if it has one.
-func (f *Follower) unpark(a *peerAccount) {
+// answerParkedPull answers a peer's waiting PULL, if it has one.
+func (f *Follower) answerParkedPull(a *peerAccount) {
 	if m, reply := a.parkedPull, a.reply; m != nil {
 		a.parkedPull, a.reply = nil, nil
 		reply(f.answerPull(m))
 	}
 }
 
-func (f *Follower) answerParked() {
+func (f *Follower) answerParkedPullsOnNewData() {
 	if !f.server.hasNewData {
 		return
 	}
 	f.server.hasNewData = false
 	for _, a := range f.server.accounts {
 		if a.parkedPull != nil && f.hasNewDataFor(a.parkedPull) {
-			f.unpark(a)
+			f.answerParkedPull(a)
 		}
 	}
 }
@@ -185,15 +185,15 @@ func (f *Follower) tickServer() {
 	s := &f.server
 	for _, a := range s.accounts {
 		if f.since(a.parkedAt) > maxPullWait-tickPeriod {
-			f.unpark(a)
+			f.answerParkedPull(a)
 		}
 		a.spentBytes = max(a.spentBytes-peerBytesPerTick, 0)
 		if a.subscribed && a.opsInFlight == 0 && f.since(a.lastRequestAt) > subscriptionIdleTimeout {
 			a.subscribed = false
-			s.subscribers--
+			s.subscriberCount--
 		}
 		if !a.subscribed {
-			delete(s.byPeer, a.peer)
+			delete(s.accountsByPeer, a.peer)
 		}
 	}
 	s.accounts = slices.DeleteFunc(s.accounts, func(a *peerAccount) bool { return !a.subscribed })

@@ -15,8 +15,8 @@ const (
 	betterProofWait = 5 * time.Second
 	// proofTimeout is how long a peer's GET-PROOF request may wait for a proof of age.
 	proofTimeout = 10 * time.Second
-	// maxProofRequests is the maximum number of unanswered GET-PROOF requests per peer.
-	maxProofRequests = 32
+	// maxProofRequestsPerPeer is the maximum number of unanswered GET-PROOF requests per peer.
+	maxProofRequestsPerPeer = 32
 )
 
 type proofRequest struct {
@@ -25,7 +25,7 @@ type proofRequest struct {
 	reply func(protocols.WireMessage)
 }
 
-func (f *Follower) maxUnansweredProofs() int { return maxProofRequests * f.maxAccounts() }
+func (f *Follower) maxUnansweredProofs() int { return maxProofRequestsPerPeer * f.maxAccounts() }
 
 // onGetProof handles GET-PROOF.
 func (f *Follower) onGetProof(from protocols.NodeID, m *GetProof, reply func(protocols.WireMessage)) {
@@ -33,8 +33,8 @@ func (f *Follower) onGetProof(from protocols.NodeID, m *GetProof, reply func(pro
 	switch {
 	case m.Epoch < f.epoch():
 		reply(f.linksFrom(m.ID, m.Epoch))
-	case p.unansweredByPeer[from] >= maxProofRequests || p.unansweredCount >= f.maxUnansweredProofs():
-		reply(f.refuse(m.ID, "the limit of %d pending proofs of age per peer is reached; retry later", maxProofRequests))
+	case p.unansweredByPeer[from] >= maxProofRequestsPerPeer || p.unansweredCount >= f.maxUnansweredProofs():
+		reply(f.refuse(m.ID, "the limit of %d pending proofs of age per peer is reached; retry later", maxProofRequestsPerPeer))
 	default:
 		if p.unansweredByPeer == nil {
 			p.unansweredByPeer = make(map[protocols.NodeID]int)
@@ -50,7 +50,7 @@ func (f *Follower) onGetProof(from protocols.NodeID, m *GetProof, reply func(pro
 func (f *Follower) answerProofRequests() {
 	p := &f.prover
 	if f.stopped {
-		f.answerRequestsOf(&challenge{requests: p.queuedRequests})
+		f.answerRequestsOf(&challenge{peerRequests: p.queuedRequests})
 		p.queuedRequests = nil
 	}
 	if p.unansweredCount == len(p.queuedRequests) {
@@ -58,7 +58,7 @@ func (f *Follower) answerProofRequests() {
 	}
 	for _, c := range p.challenges {
 		if f.since(c.createdAt) >= proofTimeout ||
-			c.bestProof != nil && (c.proofIsFinal || c.position <= f.status.Head ||
+			c.bestProof != nil && (c.proofIsFinal || c.bestProofPosition <= f.status.Head ||
 				f.since(c.firstProofAt) >= betterProofWait) {
 			f.answerRequestsOf(c)
 		}
@@ -67,7 +67,7 @@ func (f *Follower) answerProofRequests() {
 
 func (f *Follower) answerRequestsOf(c *challenge) {
 	p := &f.prover
-	for i, r := range c.requests {
+	for i, r := range c.peerRequests {
 		if p.unansweredByPeer[r.peer]--; p.unansweredByPeer[r.peer] == 0 {
 			delete(p.unansweredByPeer, r.peer)
 		}
@@ -81,6 +81,6 @@ func (f *Follower) answerRequestsOf(c *challenge) {
 			r.reply(&AgeProof{ID: r.ID, Epoch: c.bestProof.Epoch, Path: path, Vouchers: c.bestProof.Vouchers})
 		}
 	}
-	p.unansweredCount -= len(c.requests)
-	c.requests, c.tree = nil, nil
+	p.unansweredCount -= len(c.peerRequests)
+	c.peerRequests, c.tree = nil, nil
 }

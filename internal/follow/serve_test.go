@@ -55,7 +55,7 @@ func TestSnapshotIsSharedUntilItsBlocksArePruned(t *testing.T) {
 	relay := w.add(Config{Retain: 1}, "")
 	for _, want := range []uint64{testBlockLength, testBlockLength, 3 * testBlockLength} {
 		w.publish(1, 8, relay)
-		w.run(outdatedSnapshotIdle)
+		w.run(outdatedSnapshotMaxIdle)
 		require.Equal(t, want, relay.ask(1, new(GetState)).(*State).Certificate.Applied)
 	}
 	requireRefusal(t, relay.ask(1, &GetState{Applied: testBlockLength, Offset: 1}),

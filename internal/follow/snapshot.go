@@ -18,13 +18,13 @@ import (
 const (
 	// snapshotIdleTimeout is the idle time after which the shared snapshot is released.
 	snapshotIdleTimeout = time.Minute
-	// An outdated snapshot is replaced once it has been idle for outdatedSnapshotIdle, or is older than
-	// outdatedSnapshotAge.
-	outdatedSnapshotIdle = 2 * time.Second
-	outdatedSnapshotAge  = 10 * time.Minute
-	// minBackgroundBytes is the minimum size of a snapshot that is written in the background. The requester of such a
-	// snapshot retries at its next tick.
-	minBackgroundBytes = 1 << 20
+	// An outdated snapshot is replaced once it has been idle for outdatedSnapshotMaxIdle, or is older than
+	// outdatedSnapshotMaxAge.
+	outdatedSnapshotMaxIdle = 2 * time.Second
+	outdatedSnapshotMaxAge  = 10 * time.Minute
+	// minBackgroundSnapshotBytes is the minimum size of a snapshot that is written in the background. The requester of
+	// such a snapshot retries at its next tick.
+	minBackgroundSnapshotBytes = 1 << 20
 )
 
 // snapshot is a serialized state that a follower serves to its peers. All peers share the same snapshot, so that their
@@ -67,7 +67,7 @@ func (f *Follower) answerGetState(m *GetState) protocols.WireMessage {
 		return f.refuse(m.ID, "offset %d of state %d is not available", m.Offset, m.Applied)
 	}
 	s.lastReadAt = f.env.Now()
-	data := make([]byte, min(int64(replyLimit(m.Limit)), s.data.Size()-int64(m.Offset)))
+	data := make([]byte, min(int64(clampReplyBytes(m.Limit)), s.data.Size()-int64(m.Offset)))
 	if n, err := s.data.ReadAt(data, int64(m.Offset)); n < len(data) || err != nil && !errors.Is(err, io.EOF) {
 		s.release()
 		return f.refuse(m.ID, "cannot read the snapshot: %v", err)
@@ -91,7 +91,7 @@ func (f *Follower) needsSnapshot() bool {
 	}
 	next, _ := f.store.read(s.certificate.Applied, f.stateCert.Applied, 0)
 	outdated := len(next) == 0 && s.certificate.Applied < f.stateCert.Applied
-	return outdated && (f.since(s.lastReadAt) >= outdatedSnapshotIdle || f.since(s.createdAt) >= outdatedSnapshotAge)
+	return outdated && (f.since(s.lastReadAt) >= outdatedSnapshotMaxIdle || f.since(s.createdAt) >= outdatedSnapshotMaxAge)
 }
 
 func (f *Follower) takeSnapshot() error {
@@ -118,7 +118,7 @@ func (s *snapshot) write(app protocols.Application) error {
 	if err != nil {
 		return err
 	}
-	if host, ok := s.data.(protocols.BackgroundState); ok && rest.Size() >= minBackgroundBytes && w.Flush() == nil {
+	if host, ok := s.data.(protocols.BackgroundState); ok && rest.Size() >= minBackgroundSnapshotBytes && w.Flush() == nil {
 		host.WriteInBackground(rest.Size(), rest.Encode)
 		return nil
 	}

@@ -18,7 +18,7 @@ type journalWithViews struct{ journal }
 
 func (j *journalWithViews) Snapshot(w io.Writer) error {
 	frozen := j.journal
-	return view.Write(w, minBackgroundBytes, frozen.Snapshot)
+	return view.Write(w, minBackgroundSnapshotBytes, frozen.Snapshot)
 }
 
 // slowState simulates a background write that lasts until the test sets the field encode to nil.

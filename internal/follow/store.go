@@ -12,29 +12,29 @@ type storedPiece struct {
 	encoded    []byte
 }
 
-// store retains recent pieces for peers, in ascending order. It may have gaps.
-type store struct {
-	pieces []storedPiece
-	bytes  int
-	limit  int // Config.Retain, or the size of the latest block if that is larger
+// pieceStore retains recent pieces for peers, in ascending order. It may have gaps.
+type pieceStore struct {
+	pieces   []storedPiece
+	bytes    int
+	maxBytes int // Config.Retain, or the size of the latest block if that is larger
 }
 
 // add appends the pieces of a block. It then evicts the oldest pieces until the store fits the given number of bytes,
 // but always keeps the new block.
-func (s *store) add(block []storedPiece, retain int) {
+func (s *pieceStore) add(block []storedPiece, retain int) {
 	size := 0
 	for _, p := range block {
 		size += len(p.encoded)
 	}
-	s.pieces, s.bytes, s.limit = append(s.pieces, block...), s.bytes+size, max(retain, size)
-	for s.bytes > s.limit {
+	s.pieces, s.bytes, s.maxBytes = append(s.pieces, block...), s.bytes+size, max(retain, size)
+	for s.bytes > s.maxBytes {
 		s.bytes -= len(s.pieces[0].encoded)
 		s.pieces[0], s.pieces = storedPiece{}, s.pieces[1:]
 	}
 }
 
 // bytesPerRequest returns the mean size of the retained requests, or 0 if there are none.
-func (s *store) bytesPerRequest() uint64 {
+func (s *pieceStore) bytesPerRequest() uint64 {
 	if len(s.pieces) == 0 {
 		return 0
 	}
@@ -43,7 +43,7 @@ func (s *store) bytesPerRequest() uint64 {
 
 // read returns consecutive pieces for the positions in (after, until], and the position at which the last piece ends.
 // The pieces fit the byte limit, except that the first piece is returned even if it exceeds the limit.
-func (s *store) read(after, until uint64, limit int) (pieces []Encoded, end uint64) {
+func (s *pieceStore) read(after, until uint64, limit int) (pieces []Encoded, end uint64) {
 	first := sort.Search(len(s.pieces), func(i int) bool { return s.pieces[i].end > after })
 	end = after
 	for _, p := range s.pieces[first:] {

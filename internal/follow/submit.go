@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// maxInFlight is the maximum number of operations that a follower may have pending at its upstream. The follower
-	// queues further operations locally.
-	maxInFlight = 4
+	// maxSubmissionsInFlight is the maximum number of operations that a follower may have pending at its upstream. The
+	// follower queues further operations locally.
+	maxSubmissionsInFlight = 4
 	// A follower holds at most maxSubmissions operations with a total size of at most maxSubmissionBytes.
 	maxSubmissions     = 1024
 	maxSubmissionBytes = 16 << 20
@@ -96,7 +96,7 @@ func (f *Follower) forwardSubmissions() {
 			f.cfg.Send(u.peer, &Submit{ID: s.call.id, Op: s.op})
 		}
 		if s.call.peer == u.peer {
-			if inFlight++; inFlight == maxInFlight {
+			if inFlight++; inFlight == maxSubmissionsInFlight {
 				return
 			}
 		}
@@ -154,8 +154,8 @@ func (f *Follower) expireSubmissions() {
 
 // onSubmit handles a peer's SUBMIT.
 func (f *Follower) onSubmit(a *peerAccount, m *Submit, reply func(protocols.WireMessage)) {
-	if a.opsInFlight >= maxInFlight {
-		reply(f.refuse(m.ID, "the limit of %d operations in flight per peer is reached; retry later", maxInFlight))
+	if a.opsInFlight >= maxSubmissionsInFlight {
+		reply(f.refuse(m.ID, "the limit of %d operations in flight per peer is reached; retry later", maxSubmissionsInFlight))
 		return
 	}
 	a.opsInFlight++

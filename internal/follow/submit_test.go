@@ -43,7 +43,7 @@ func TestSubmitQueuesBeyondTheLimitInFlight(t *testing.T) {
 		s.submit(op)
 	}
 	s.run(tickPeriod)
-	require.Len(t, s.completionFuncs, maxInFlight)
+	require.Len(t, s.completionFuncs, maxSubmissionsInFlight)
 	requireRefusal(t, s.nodes[0].ask(s.node.id, new(Submit)), "the limit of 4 operations in flight")
 	for i := range ops {
 		s.completionFuncs[i](nil)

@@ -87,11 +87,11 @@ func (f *Follower) AwaitsState() bool {
 func (f *Follower) startTransfer() {
 	if t := &f.transfer; !t.active && len(t.stateHolders) > 0 && f.cfg.Machine != nil && !f.stopped && f.canStore() {
 		t.active, t.startedAt = true, f.env.Now()
-		f.getState(t.stateHolders[0])
+		f.sendGetState(t.stateHolders[0])
 	}
 }
 
-func (f *Follower) getState(peer protocols.NodeID) {
+func (f *Follower) sendGetState(peer protocols.NodeID) {
 	t := &f.transfer
 	t.call = f.newCall(peer)
 	m := &GetState{ID: t.call.id, Epoch: t.call.epoch, Applied: f.stateCert.Applied, Limit: f.upstream.replyByteLimit}
@@ -109,7 +109,7 @@ func (f *Follower) onStateReply(c call, m protocols.WireMessage) {
 		return
 	case *Links:
 		if f.onLinks(c, m) {
-			f.getState(c.peer)
+			f.sendGetState(c.peer)
 			return
 		}
 	case *Refused:
@@ -124,8 +124,8 @@ func (f *Follower) onStateReply(c call, m protocols.WireMessage) {
 func (f *Follower) onState(from protocols.NodeID, m *State) {
 	t := &f.transfer
 	if t.data == nil {
-		if err := f.verify(&m.Certificate); err != nil {
-			f.suspect(from, err)
+		if err := f.verifyCertificate(&m.Certificate); err != nil {
+			f.reportSuspect(from, err)
 			f.failTransfer()
 			return
 		}
@@ -149,7 +149,7 @@ func (f *Follower) onState(from protocols.NodeID, m *State) {
 		return
 	}
 	if left, n := t.size-t.receivedBytes(), uint64(len(m.Data)); n > left || n == 0 && left > 0 {
-		f.suspect(from, fmt.Errorf("state %d: a part has %d bytes, but %d remain", t.certificate.Applied, n, left))
+		f.reportSuspect(from, fmt.Errorf("state %d: a part has %d bytes, but %d remain", t.certificate.Applied, n, left))
 		f.failTransfer()
 		return
 	}
@@ -159,7 +159,7 @@ func (f *Follower) onState(from protocols.NodeID, m *State) {
 		return
 	}
 	if t.receivedBytes() < t.size {
-		f.getState(from)
+		f.sendGetState(from)
 		return
 	}
 	f.startRestore()
@@ -172,7 +172,7 @@ func (f *Follower) startRestore() {
 	c, size, result := t.certificate, t.data.Size(), new(restoredState)
 	t.restored, result.app = result, f.cfg.Config(f.trail.At(c.Applied)).NewApplication()
 	decode := func(r io.ReaderAt) { result.err = restore(result.app, &c, io.NewSectionReader(r, 0, size)) }
-	if host, ok := t.data.(protocols.BackgroundState); ok && size >= minBackgroundBytes {
+	if host, ok := t.data.(protocols.BackgroundState); ok && size >= minBackgroundSnapshotBytes {
 		if _, ok := view.Probe(result.app.Snapshot); ok {
 			host.ReadInBackground(decode)
 			return
@@ -195,7 +195,7 @@ func (f *Follower) finishTransfer() {
 	c, app := t.certificate, t.restored.app
 	if err := t.restored.err; err != nil {
 		if f.canStore() { // blame the peer only if the local disk has not failed
-			f.suspect(t.call.peer, f.withUpgradeAdvice(fmt.Errorf("state %d: %w", c.Applied, err)))
+			f.reportSuspect(t.call.peer, f.withUpgradeAdvice(fmt.Errorf("state %d: %w", c.Applied, err)))
 		}
 		f.failTransfer()
 		return
@@ -233,7 +233,7 @@ func (f *Follower) tickTransfer() {
 	case elapsed > grace+earned || f.since(t.call.sentAt) > grace:
 		f.abandonTransfer(fmt.Sprintf("%d bytes in %v is too slow", t.receivedBytes(), elapsed.Round(tickPeriod)))
 	case !t.call.isOpen():
-		f.getState(t.call.peer)
+		f.sendGetState(t.call.peer)
 	}
 }
 
@@ -255,7 +255,7 @@ func (f *Follower) failTransfer() {
 	t := &f.transfer
 	t.stateHolders, t.failedPeers = t.stateHolders.Without(t.call.peer), append(t.failedPeers, t.call.peer)
 	f.endTransfer()
-	f.escalate()
+	f.tryCostlierSource()
 }
 
 func (f *Follower) endTransfer() {

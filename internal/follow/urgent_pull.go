@@ -23,12 +23,12 @@ type urgentPull struct {
 
 func (f *Follower) pullUrgently() {
 	u := &f.urgentPull
-	if c := u.challenge; c == nil || f.lag.gossipWait == 0 || f.cfg.Sources == nil || c.position <= f.position() ||
+	if c := u.challenge; c == nil || f.lag.gossipWait == 0 || f.cfg.Sources == nil || c.bestProofPosition <= f.receivedPosition() ||
 		f.since(c.createdAt) >= proofTimeout {
 		u.challenge = nil
 		return
 	}
-	if sources := f.cfg.Sources(); len(sources) > 0 && f.backlog.bytes < pullBacklogBytes &&
+	if sources := f.cfg.Sources(); len(sources) > 0 && f.backlog.bytes < stopPullingBacklogBytes &&
 		f.env.Now() >= u.notBefore {
 		if u.notBefore > 0 { // the last PULL returned no blocks, so try the next source
 			u.sourceIndex++
@@ -37,7 +37,7 @@ func (f *Follower) pullUrgently() {
 		u.notBefore = f.env.Now().Add(urgentPullTimeout)
 		f.peers.peeks.add(u.call)
 		f.cfg.Send(u.call.peer, &Pull{
-			ID: u.call.id, Epoch: u.call.epoch, After: f.position(), Limit: f.upstream.replyByteLimit, Wait: true,
+			ID: u.call.id, Epoch: u.call.epoch, After: f.receivedPosition(), Limit: f.upstream.replyByteLimit, Wait: true,
 		})
 	}
 	if f.env.Now() < u.notBefore {
@@ -47,8 +47,8 @@ func (f *Follower) pullUrgently() {
 
 // onUrgentBlocks handles the reply to an urgent PULL.
 func (f *Follower) onUrgentBlocks(c call, m *Blocks) {
-	before := f.position()
-	if f.onBlocks(c.peer, m) && f.position() > before && c.sentAt == f.urgentPull.call.sentAt {
+	before := f.receivedPosition()
+	if f.onBlocks(c.peer, m) && f.receivedPosition() > before && c.sentAt == f.urgentPull.call.sentAt {
 		f.urgentPull.notBefore = 0
 	}
 }

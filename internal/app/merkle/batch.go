@@ -16,7 +16,7 @@ const (
 	// largeTreeLeaves is the minimum number of leaves at which batches are applied in a background goroutine. A smaller
 	// tree fits into the CPU cache, so its root is quick to compute.
 	largeTreeLeaves = 1 << 15
-	// Advance submits a batch that has at least minBatchChanges changes. A batch that reaches maxBatchBytes is
+	// Advance submits a batch only if it has at least minBatchChanges changes. A batch that reaches maxBatchBytes is
 	// submitted without waiting for Advance.
 	minBatchChanges = 256
 	maxBatchBytes   = 256 << 10
@@ -138,10 +138,10 @@ func (t *Tree) drainBacklog() {
 // unlikely to change again before the next root. interval is the expected number of changes between two roots, and
 // determines which nodes count as deep.
 func (t *Tree) applyBatch(batch []byte, interval uint64) {
-	var buffer [interleavedPaths]Leaf
+	var buffer [maxInterleavedPaths]Leaf
 	for len(batch) > 0 {
 		group := buffer[:0]
-		for len(batch) > 0 && len(group) < interleavedPaths {
+		for len(batch) > 0 && len(group) < maxInterleavedPaths {
 			var l Leaf
 			l, batch = cutLeaf(batch)
 			group = append(group, l)

@@ -24,8 +24,8 @@ func (t *Tree) Prove(path Hash) (p Proof, present bool) {
 	p.Count = t.leafCount
 	ref, depth := t.root, 0
 	for ref != 0 && !isLeaf(ref) {
-		side := bit(&path, depth)
-		p.Siblings = append(p.Siblings, t.hashes.at(ref >> 1)[1-side])
+		side := pathBit(&path, depth)
+		p.Siblings = append(p.Siblings, t.childHashes.at(ref >> 1)[1-side])
 		ref = t.innerNodes.at(ref >> 1).child[side]
 		depth++
 	}
@@ -56,14 +56,14 @@ func (p *Proof) Verify(root Hash, table byte, key, value []byte) error {
 			return fmt.Errorf("proof of absence ends at the key's own leaf")
 		}
 		for d := range p.Siblings {
-			if bit(&path, d) != bit(&p.OtherPath, d) {
+			if pathBit(&path, d) != pathBit(&p.OtherPath, d) {
 				return fmt.Errorf("proof of absence: the other leaf diverges from the path at depth %d of %d", d, len(p.Siblings))
 			}
 		}
 		h = pairHash(tagLeaf, &p.OtherPath, &p.OtherValue)
 	}
 	for d := len(p.Siblings) - 1; d >= 0; d-- {
-		if bit(&path, d) == 0 {
+		if pathBit(&path, d) == 0 {
 			h = pairHash(tagNode, &h, &p.Siblings[d])
 		} else {
 			h = pairHash(tagNode, &p.Siblings[d], &h)

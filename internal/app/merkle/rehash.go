@@ -18,16 +18,16 @@ const subtreeDepth = 5
 // starts the next.
 func (t *Tree) rehashSubtrees(s staleHash, depth int) {
 	if depth == subtreeDepth || s.ref == 0 || isLeaf(s.ref) {
-		t.rehashMarked(s)
+		t.rehashStaleNodes(s)
 		return
 	}
-	n, h := t.innerNodes.at(s.ref>>1), t.hashes.at(s.ref>>1)
+	n, h := t.innerNodes.at(s.ref>>1), t.childHashes.at(s.ref>>1)
 	for side := range h {
-		if n.stale&(1<<side) != 0 {
+		if n.staleChildMask&(1<<side) != 0 {
 			t.rehashSubtrees(staleHash{&h[side], n.child[side]}, depth+1)
 		}
 	}
-	n.stale = 0
+	n.staleChildMask = 0
 	t.rehash(s)
 }
 
@@ -35,18 +35,18 @@ func (t *Tree) rehashSubtrees(s staleHash, depth int) {
 // above that subtree remain stale.
 func (t *Tree) rehashBelow(path *Hash, depth int) {
 	for ref, d := t.root, 0; d < depth && ref != 0 && !isLeaf(ref); d++ {
-		n, side := t.innerNodes.at(ref>>1), bit(path, d)
-		if d == depth-1 && n.stale&(1<<side) != 0 {
-			t.rehashMarked(staleHash{&t.hashes.at(ref >> 1)[side], n.child[side]})
-			n.stale &^= 1 << side
+		n, side := t.innerNodes.at(ref>>1), pathBit(path, d)
+		if d == depth-1 && n.staleChildMask&(1<<side) != 0 {
+			t.rehashStaleNodes(staleHash{&t.childHashes.at(ref >> 1)[side], n.child[side]})
+			n.staleChildMask &^= 1 << side
 		}
 		ref = n.child[side]
 	}
 }
 
-// rehashMarked recomputes a subtree's stale hashes. It works level by level, so that the CPU can serve several cache
-// misses at once.
-func (t *Tree) rehashMarked(top staleHash) {
+// rehashStaleNodes recomputes a subtree's stale hashes. It works level by level, so that the CPU can serve several
+// cache misses at once.
+func (t *Tree) rehashStaleNodes(top staleHash) {
 	all := append(t.rehashQueue[:0], top)
 	for i := 0; i < len(all); i++ {
 		switch ref := all[i].ref; {
@@ -54,14 +54,14 @@ func (t *Tree) rehashMarked(top staleHash) {
 		case isLeaf(ref):
 			t.prefetchSink ^= t.leaves.at(ref >> 1).Path[0]
 		default:
-			n, h := t.innerNodes.at(ref>>1), t.hashes.at(ref>>1)
+			n, h := t.innerNodes.at(ref>>1), t.childHashes.at(ref>>1)
 			t.prefetchSink ^= h[0][0]
 			for side := range h {
-				if n.stale&(1<<side) != 0 {
+				if n.staleChildMask&(1<<side) != 0 {
 					all = append(all, staleHash{&h[side], n.child[side]})
 				}
 			}
-			n.stale = 0
+			n.staleChildMask = 0
 		}
 	}
 	for _, s := range slices.Backward(all) {
@@ -79,7 +79,7 @@ func (t *Tree) rehash(s staleHash) {
 		l := t.leaves.at(s.ref >> 1)
 		*s.hash = pairHash(tagLeaf, &l.Path, &l.Value)
 	default:
-		h := t.hashes.at(s.ref >> 1)
+		h := t.childHashes.at(s.ref >> 1)
 		*s.hash = pairHash(tagNode, &h[0], &h[1])
 	}
 }

@@ -33,20 +33,20 @@ type Tree struct {
 	stale        bool // the tree has changed since hash was computed
 	hash         Hash // hash of the node that root refers to
 	innerNodes   pool[innerNode]
-	hashes       pool[[2]Hash] // child hashes of the inner node with the same index
+	childHashes  pool[[2]Hash] // child hashes of the inner node with the same index
 	leaves       pool[Leaf]
 	leafCount    uint64
 	loadBuckets  *buckets    // not nil during Load
-	rehashQueue  []staleHash // scratch space of rehashMarked
+	rehashQueue  []staleHash // scratch space of rehashStaleNodes
 	prefetchSink byte        // receives the bytes that are read only to load them into the CPU cache
 }
 
 // innerNode is a node with two children. The hashes of both children are stored separately, in one cache line of
-// Tree.hashes. A lookup therefore reads no hashes, and an update reads no sibling nodes. Cache misses on siblings would
-// cost as much as the hashing.
+// Tree.childHashes. A lookup therefore reads no hashes, and an update reads no sibling nodes. Cache misses on siblings
+// would cost as much as the hashing.
 type innerNode struct {
-	child [2]uint32
-	stale uint8 // one bit for each child whose hash is out of date
+	child          [2]uint32
+	staleChildMask uint8 // one bit for each child whose hash is out of date
 }
 
 // Leaf is a hashed key with its hashed value.
@@ -102,7 +102,7 @@ const (
 
 func isLeaf(ref uint32) bool { return ref&1 == 1 }
 
-func bit(path *Hash, depth int) int { return int(path[depth>>3]>>(7-depth&7)) & 1 }
+func pathBit(path *Hash, depth int) int { return int(path[depth>>3]>>(7-depth&7)) & 1 }
 
 // Len is the number of leaves.
 func (t *Tree) Len() uint64 {
@@ -133,12 +133,12 @@ func (t *Tree) addLeaf(path, value *Hash) uint32 {
 }
 
 func (t *Tree) newInner() uint32 {
-	t.hashes.allocate([2]Hash{})
+	t.childHashes.allocate([2]Hash{})
 	return t.innerNodes.allocate(innerNode{}) << 1
 }
 
 func (t *Tree) dropInner(ref uint32) {
-	t.hashes.release(ref >> 1)
+	t.childHashes.release(ref >> 1)
 	t.innerNodes.release(ref >> 1)
 }
 
@@ -150,7 +150,7 @@ func (t *Tree) link(parent uint32, side int, ref uint32) {
 	}
 	n := t.innerNodes.at(parent >> 1)
 	n.child[side] = ref
-	n.stale |= 1 << side
+	n.staleChildMask |= 1 << side
 }
 
 // descend follows a path and marks its nodes as stale. It returns the leaf or empty subtree at the end of the path, and
@@ -159,22 +159,22 @@ func (t *Tree) descend(path *Hash) (ref, parent uint32, side, depth int) {
 	ref, t.stale = t.root, true
 	for ref != 0 && !isLeaf(ref) {
 		n := t.innerNodes.at(ref >> 1)
-		parent, side = ref, bit(path, depth)
-		n.stale |= 1 << side
+		parent, side = ref, pathBit(path, depth)
+		n.staleChildMask |= 1 << side
 		ref = n.child[side]
 		depth++
 	}
 	return ref, parent, side, depth
 }
 
-// interleavedPaths is the number of paths that markStale follows at once.
-const interleavedPaths = 16
+// maxInterleavedPaths is the number of paths that markStale follows at once.
+const maxInterleavedPaths = 16
 
 // markStale marks the nodes above the given leaves as stale, and prefetches the hashes and leaves on their paths. It
-// walks all paths in lockstep so that their cache misses overlap. group has at most interleavedPaths leaves.
+// walks all paths in lockstep so that their cache misses overlap. group has at most maxInterleavedPaths leaves.
 func (t *Tree) markStale(group []Leaf) {
 	t.stale = true
-	var at [interleavedPaths]uint32
+	var at [maxInterleavedPaths]uint32
 	for i := range group {
 		at[i] = t.root
 	}
@@ -186,10 +186,10 @@ func (t *Tree) markStale(group []Leaf) {
 			if ref == 0 || isLeaf(ref) {
 				continue
 			}
-			n, side := t.innerNodes.at(ref>>1), bit(&group[i].Path, depth)
-			n.stale |= 1 << side
+			n, side := t.innerNodes.at(ref>>1), pathBit(&group[i].Path, depth)
+			n.staleChildMask |= 1 << side
 			at[i] = n.child[side]
-			prefetch ^= t.hashes.at(ref >> 1)[0][0]
+			prefetch ^= t.childHashes.at(ref >> 1)[0][0]
 			inner = true
 		}
 	}
@@ -228,7 +228,7 @@ func (t *Tree) put(path, value Hash) {
 	for {
 		n := t.newInner()
 		t.link(parent, side, n)
-		a, b := bit(&path, depth), bit(&other, depth)
+		a, b := pathBit(&path, depth), pathBit(&other, depth)
 		depth++
 		if a != b {
 			t.link(n, a, leaf)
@@ -244,7 +244,7 @@ func (t *Tree) remove(path Hash) {
 	ref, depth := t.root, 0
 	for ref != 0 && !isLeaf(ref) {
 		ancestors[depth] = ref
-		ref = t.innerNodes.at(ref >> 1).child[bit(&path, depth)]
+		ref = t.innerNodes.at(ref >> 1).child[pathBit(&path, depth)]
 		depth++
 	}
 	if ref == 0 || t.leaves.at(ref>>1).Path != path {
@@ -254,7 +254,7 @@ func (t *Tree) remove(path Hash) {
 	t.leafCount--
 	up := uint32(0) // the replacement for the child of ancestors[depth-1]
 	for depth > 0 {
-		side := bit(&path, depth-1)
+		side := pathBit(&path, depth-1)
 		sibling := t.innerNodes.at(ancestors[depth-1] >> 1).child[1-side]
 		if up == 0 && isLeaf(sibling) {
 			up = sibling // a lone leaf rises to its shallowest unique depth
@@ -292,7 +292,7 @@ func (t *Tree) Root() Hash {
 // removes its leaf.
 func (t *Tree) Exchange(diff []Leaf) {
 	t.drainBacklog()
-	for group := range slices.Chunk(diff, interleavedPaths) {
+	for group := range slices.Chunk(diff, maxInterleavedPaths) {
 		t.markStale(group)
 		for i, l := range group {
 			group[i].Value = Hash{}

@@ -23,7 +23,7 @@ func rootOf(leaves map[Hash]Hash) Hash {
 			if len(in) == 1 {
 				return sha256.Sum256(append(append([]byte{0}, path[:]...), value[:]...))
 			}
-			sides[bit(&path, depth)][path] = value
+			sides[pathBit(&path, depth)][path] = value
 		}
 		l, r := tree(depth+1, sides[0]), tree(depth+1, sides[1])
 		return sha256.Sum256(append(append([]byte{1}, l[:]...), r[:]...))

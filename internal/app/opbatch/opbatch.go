@@ -25,8 +25,8 @@ import (
 const (
 	reservedPrefix = "\x00edgebft/"
 	prefix         = reservedPrefix + "batch"
-	// maxSizeBytes is the maximum number of bytes that the uvarint for the size of an operation or result occupies.
-	maxSizeBytes = 3
+	// maxSizeFieldBytes is the maximum number of bytes that the uvarint for the size of an operation or result occupies.
+	maxSizeFieldBytes = 3
 )
 
 // Is reports whether op has the prefix of a batch.
@@ -41,7 +41,7 @@ func CanContain(op []byte) bool {
 func Encode(ops [][]byte) []byte {
 	size := len(prefix)
 	for _, op := range ops {
-		size += maxSizeBytes + len(op)
+		size += maxSizeFieldBytes + len(op)
 	}
 	b := append(make([]byte, 0, size), prefix...)
 	for _, op := range ops {
@@ -72,7 +72,7 @@ type Reply []byte
 // Space returns the maximum result size for operation i in a batch of count operations. Half of the reply's capacity is
 // reserved for the operations in equal shares, so that one large result cannot crowd out the small results.
 func (r Reply) Space(i, count int) int {
-	return protocols.MaxOperation - len(r) - maxSizeBytes - (count-1-i)*(protocols.MaxOperation/2/count)
+	return protocols.MaxOperation - len(r) - maxSizeFieldBytes - (count-1-i)*(protocols.MaxOperation/2/count)
 }
 
 // Add appends the next operation's result, which is nil if the operation was deferred.

@@ -21,17 +21,17 @@ const (
 	// an older snapshot.
 	maxSnapshots = 4
 	// The adapter takes a snapshot when the log since the last snapshot exceeds both maxLogBytes and the size of the
-	// state. This bounds the log if the protocol rarely asks for a root. Each log entry counts as entryOverhead bytes
-	// plus its operation and result.
-	maxLogBytes   = 4 << 20
-	entryOverhead = 64
+	// state. This bounds the log if the protocol rarely asks for a root. Each log entry counts as entryOverheadBytes
+	// bytes plus its operation and result.
+	maxLogBytes        = 4 << 20
+	entryOverheadBytes = 64
 )
 
 // logEntry is an applied operation.
 type logEntry struct {
-	op, result []byte
-	skipped    bool // the operation was reserved or panicked, so it did not change the machine
-	rules      int
+	op, result          []byte
+	skipped             bool // the operation was reserved or panicked, so it did not change the machine
+	appliedRulesVersion int
 }
 
 // adapter implements protocols.Application and protocols.Auditor.
@@ -41,7 +41,7 @@ type adapter struct {
 	onError     func(error) // reports the machine's non-fatal bugs
 	genesisRoot protocols.Digest
 
-	rules int // version of the machine's behaviour; see workloads.Versioned
+	rulesVersion int // version of the machine's behaviour; see workloads.Versioned
 
 	version, releasedVersion uint64
 	// snapshots is sorted by version, and its first element is at or below releasedVersion. log holds the operations
@@ -62,8 +62,8 @@ type adapter struct {
 }
 
 func newAdapter(name string, newMachine func() Machine, onError func(error)) *adapter {
-	a := &adapter{name: name, newMachine: newMachine, onError: onError, machine: newMachine(), rules: 1}
-	data, err := encode(a.machine)
+	a := &adapter{name: name, newMachine: newMachine, onError: onError, machine: newMachine(), rulesVersion: 1}
+	data, err := encodeMachine(a.machine)
 	a.panicOnError(err)
 	a.snapshots = []snapshot{newSnapshot(0, data)}
 	a.genesisRoot = a.snapshots[0].root
@@ -117,15 +117,15 @@ func (a *adapter) currentMachine() Machine {
 func (a *adapter) Apply(op []byte, _ protocols.Verify) []byte {
 	a.selfTestIfDue()
 	if i := a.logIndex(a.version); i < len(a.log) {
-		if bytes.Equal(a.log[i].op, op) && a.log[i].rules == a.rules {
+		if bytes.Equal(a.log[i].op, op) && a.log[i].appliedRulesVersion == a.rulesVersion {
 			a.version++
 			return a.log[i].result
 		}
 		a.log = slices.Delete(a.log, i, len(a.log))
 		a.snapshots = slices.Delete(a.snapshots, a.latestSnapshotIndex(a.version)+1, len(a.snapshots))
 	}
-	m := withRules(a.currentMachine(), a.rules)
-	e := logEntry{op: bytes.Clone(op), result: []byte{}, rules: a.rules}
+	m := withRules(a.currentMachine(), a.rulesVersion)
+	e := logEntry{op: bytes.Clone(op), result: []byte{}, appliedRulesVersion: a.rulesVersion}
 	e.skipped = bytes.HasPrefix(op, []byte(reservedPrefix))
 	if !e.skipped {
 		var err error
@@ -137,7 +137,7 @@ func (a *adapter) Apply(op []byte, _ protocols.Verify) []byte {
 	a.version++
 	a.machineVersion = a.version
 	a.log = append(a.log, e)
-	a.logBytes += len(e.op) + len(e.result) + entryOverhead
+	a.logBytes += len(e.op) + len(e.result) + entryOverheadBytes
 	if a.logBytes > max(maxLogBytes, len(a.snapshots[len(a.snapshots)-1].data)) {
 		a.snapshot()
 	}
@@ -151,7 +151,7 @@ func (a *adapter) Panicked() bool {
 }
 
 // SetRules implements workloads.Versioned.
-func (a *adapter) SetRules(rules int) { a.rules = rules }
+func (a *adapter) SetRules(rules int) { a.rulesVersion = rules }
 
 // snapshot returns the snapshot of the current version, taking a new snapshot if none exists yet.
 func (a *adapter) snapshot() snapshot {
@@ -160,7 +160,7 @@ func (a *adapter) snapshot() snapshot {
 		return a.snapshots[i]
 	}
 	defer a.meter.start()()
-	data, err := encode(a.currentMachine())
+	data, err := encodeMachine(a.currentMachine())
 	a.panicOnError(err)
 	// Real replicas never call Audit, so test the state machine here. Exponentially growing intervals keep the cost of
 	// these tests low.
@@ -221,11 +221,11 @@ func (*adapter) Checks(dst []protocols.SigCheck, _ []byte) []protocols.SigCheck 
 
 // Query implements protocols.Application. It returns nil if the machine has no method Query.
 func (a *adapter) Query(q []byte) []byte {
-	m, ok := withRules(a.currentMachine(), a.rules).(querier)
+	m, ok := withRules(a.currentMachine(), a.rulesVersion).(querier)
 	if !ok {
 		return nil
 	}
-	result, err := call(m.Query, "Query", q)
+	result, err := callUserCode(m.Query, "Query", q)
 	if err != nil {
 		a.onError(err)
 	}

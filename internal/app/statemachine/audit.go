@@ -16,20 +16,20 @@ const replayRemedy = "Apply must not depend on clocks, randomness or map order, 
 // replicas' state.
 var ErrDiverged = errors.New("probable cause of the divergence")
 
-// diagnosisSnapshots is the number of snapshots taken after a failed self-test, to find out whether Snapshot is
+// diagnosisSnapshotCount is the number of snapshots taken after a failed self-test, to find out whether Snapshot is
 // nondeterministic. Many are needed, because a map with two keys is iterated in the same order seven times out of
 // eight.
-const diagnosisSnapshots = 128
+const diagnosisSnapshotCount = 128
 
-// diagnosisBytes bounds the total size of the snapshots taken after a failed self-test.
-const diagnosisBytes = 1 << 20
+// maxDiagnosisBytes bounds the total size of the snapshots taken after a failed self-test.
+const maxDiagnosisBytes = 1 << 20
 
 // Audit implements protocols.Auditor. It returns an error if the machine has panicked or breaks its contract.
 func (a *adapter) Audit() error {
 	if a.firstError != nil {
 		return a.firstError
 	}
-	data, err := encode(a.currentMachine())
+	data, err := encodeMachine(a.currentMachine())
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func (a *adapter) selfTest(data []byte) error {
 	if failure == nil {
 		return nil
 	}
-	for i := 0; i < diagnosisSnapshots && i*len(data) < diagnosisBytes; i++ {
+	for i := 0; i < diagnosisSnapshotCount && i*len(data) < maxDiagnosisBytes; i++ {
 		err := expectSnapshot(a.currentMachine(), data, "two snapshots of the same state differ",
 			"Snapshot must be deterministic: sort map keys, which encoding/gob does not do")
 		if err != nil {
@@ -70,7 +70,7 @@ func (a *adapter) selfTest(data []byte) error {
 // and once from the log.
 func (a *adapter) checkReproducible(data []byte) error {
 	m := a.newMachine()
-	initial, err := encode(m)
+	initial, err := encodeMachine(m)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (a *adapter) checkReproducible(data []byte) error {
 
 // expectSnapshot returns an error unless the machine's snapshot equals want.
 func expectSnapshot(m Machine, want []byte, problem, remedy string) error {
-	got, err := encode(m)
+	got, err := encodeMachine(m)
 	if err != nil || bytes.Equal(got, want) {
 		return err
 	}

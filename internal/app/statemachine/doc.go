@@ -11,8 +11,8 @@
 //	Release    drops the snapshots and operations that no rollback can need
 //	Restore    stores the snapshot without decoding it
 //
-// The machine is rebuilt, by restoring a snapshot and replaying the log, only when it is needed at another version than
-// its own. This has two effects. First, if a replica rolls back to save a checkpoint and then repeats the same
+// The machine is rebuilt, by restoring a snapshot and replaying the log, only when the adapter needs it at a different
+// version. This has two effects. First, if a replica rolls back to save a checkpoint and then repeats the same
 // operations, their results come from the log. Second, a replica rejects a forged snapshot by its root before the
 // machine's decoder reads it.
 package statemachine

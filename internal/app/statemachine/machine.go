@@ -42,9 +42,9 @@ const (
 
 // apply passes a copy of op to the state machine and returns a copy of the result, so the machine may retain and modify
 // both slices. After an error the machine may hold partial changes.
-func apply(m Machine, op []byte) ([]byte, error) { return call(m.Apply, "Apply", op) }
+func apply(m Machine, op []byte) ([]byte, error) { return callUserCode(m.Apply, "Apply", op) }
 
-func call(method func([]byte) []byte, name string, op []byte) (result []byte, err error) {
+func callUserCode(method func([]byte) []byte, name string, op []byte) (result []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			result = []byte(panicResult)
@@ -55,7 +55,7 @@ func call(method func([]byte) []byte, name string, op []byte) (result []byte, er
 }
 
 // panicSite lists the source lines of the stack, from a panic up to the machine's method. It may be used only by the
-// deferred function in [call].
+// deferred function in [callUserCode].
 func panicSite() string {
 	var callers [16]uintptr
 	var lines []string
@@ -71,8 +71,8 @@ func panicSite() string {
 	}
 }
 
-// encode returns the machine's snapshot.
-func encode(m Machine) ([]byte, error) {
+// encodeMachine returns the machine's snapshot.
+func encodeMachine(m Machine) ([]byte, error) {
 	var b bytes.Buffer
 	if err := m.Snapshot(&b); err != nil {
 		return nil, fmt.Errorf("method Snapshot failed: %w", err)
@@ -89,7 +89,7 @@ func rebuild(m Machine, data []byte, log []logEntry) error {
 		if e.skipped {
 			continue
 		}
-		result, err := apply(withRules(m, e.rules), e.op)
+		result, err := apply(withRules(m, e.appliedRulesVersion), e.op)
 		if err != nil {
 			return fmt.Errorf("after Restore, %w", err)
 		}

@@ -27,5 +27,5 @@ func Bounded(result []byte) []byte {
 // Call runs user code on a copy of op and returns a copy of its result. A fixed text replaces the result if it is
 // oversized or if the code panics. A panic also returns an error with the method's name and the source lines.
 func Call(method func([]byte) []byte, name string, op []byte) ([]byte, error) {
-	return call(method, name, op)
+	return callUserCode(method, name, op)
 }

@@ -27,13 +27,13 @@ func App(name string, apply, query Func, generate func(*rand.Rand) []byte) workl
 type application struct {
 	apply, query Func
 	onError      func(error) // called for each bug found in the functions apply and query
-	rules        int
+	rulesVersion int
 	authority    *device.Authority // nil before device.ClusterVersion
 
-	index   *index // the application's key-value pairs
-	devices *index
-	tree    *merkle.Tree
-	undo    undo.Log[replacedCells]
+	index       *index // the application's key-value pairs
+	deviceIndex *index
+	tree        *merkle.Tree
+	undo        undo.Log[replacedCells]
 
 	// panickedParts lists the parts of the last operation that panicked. partsToSkip lists the parts to skip in the
 	// next operation. A part is one operation within a batch.
@@ -48,8 +48,8 @@ type application struct {
 
 func newApplication(apply, query Func, onError func(error)) *application {
 	return &application{
-		apply: apply, query: query, onError: onError, rules: 1,
-		index: new(index), devices: new(index), tree: new(merkle.Tree),
+		apply: apply, query: query, onError: onError, rulesVersion: 1,
+		index: new(index), deviceIndex: new(index), tree: new(merkle.Tree),
 	}
 }
 
@@ -79,7 +79,7 @@ func (a *application) setLeaf(table byte, c cell) {
 }
 
 // SetRules sets the value that Tx.Rules returns. That value is configuration, so Rollback and Restore do not change it.
-func (a *application) SetRules(rules int) { a.rules = rules }
+func (a *application) SetRules(rules int) { a.rulesVersion = rules }
 
 // Version implements protocols.Application.
 func (a *application) Version() uint64 { return a.undo.Version() }
@@ -89,8 +89,8 @@ func (a *application) Rollback(v uint64) error {
 	err := a.undo.Rollback(v, func(replaced replacedCells) {
 		revert(a.index, replaced.applicationCells)
 		a.updateTree(keyproof.Table, a.index, replaced.applicationCells)
-		revert(a.devices, replaced.deviceCells)
-		a.updateTree(keyproof.DeviceTable, a.devices, replaced.deviceCells)
+		revert(a.deviceIndex, replaced.deviceCells)
+		a.updateTree(keyproof.DeviceTable, a.deviceIndex, replaced.deviceCells)
 	})
 	a.recentOps.truncate(a.Version())
 	return err
@@ -115,7 +115,7 @@ func (a *application) Prove(key string) ([]byte, *keyproof.Proof) {
 
 // Query implements protocols.Application. Without a query function, q is a key and the result is its value.
 func (a *application) Query(q []byte) []byte {
-	tx := Tx{index: a.index, rules: a.rules, readOnly: true}
+	tx := Tx{index: a.index, activeRulesVersion: a.rulesVersion, readOnly: true}
 	if a.query == nil {
 		return tx.Get(string(q))
 	}

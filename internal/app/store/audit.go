@@ -14,9 +14,9 @@ import (
 
 const (
 	// maxRecentBytes bounds the total size of the operations that are kept for the self-test. The latest operation is
-	// always kept. Each operation and each write counts as entryOverhead bytes plus its data.
-	maxRecentBytes = 1 << 20
-	entryOverhead  = 128
+	// always kept. Each operation and each write counts as entryOverheadBytes bytes plus its data.
+	maxRecentBytes     = 1 << 20
+	entryOverheadBytes = 128
 	// maxSampledOps is the maximum number of operations that a periodic self-test re-executes. The test must be short:
 	// all replicas run it at the same log position, so in a chain of replicas their pauses add up.
 	maxSampledOps = 256
@@ -24,34 +24,34 @@ const (
 	determinismRemedy = "apply must not depend on clocks, randomness, map order or variables outside the store"
 )
 
-// operation is an executed operation with its outcome.
-type operation struct {
-	version       uint64 // the application's version after the operation
-	rules         int
-	caller        string
-	op, result    []byte
-	previousCells []cell
+// executedOp is an executed operation with its outcome.
+type executedOp struct {
+	version             uint64 // the application's version after the operation
+	appliedRulesVersion int
+	caller              string
+	op, result          []byte
+	previousCells       []cell
 }
 
-func (o *operation) size() int {
-	n := entryOverhead + len(o.op) + len(o.result)
+func (o *executedOp) size() int {
+	n := entryOverheadBytes + len(o.op) + len(o.result)
 	for _, c := range o.previousCells {
-		n += entryOverhead + len(c.key) + len(c.value)
+		n += entryOverheadBytes + len(c.key) + len(c.value)
 	}
 	return n
 }
 
 // recentOperations holds the operations since the last complete self-test, oldest first.
 type recentOperations struct {
-	list  []operation
+	list  []executedOp
 	bytes int
 }
 
-func (r *recentOperations) add(o operation) {
+func (r *recentOperations) add(o executedOp) {
 	r.list, r.bytes = append(r.list, o), r.bytes+o.size()
 	for r.bytes > maxRecentBytes && len(r.list) > 1 {
 		r.bytes -= r.list[0].size()
-		r.list[0], r.list = operation{}, r.list[1:]
+		r.list[0], r.list = executedOp{}, r.list[1:]
 	}
 }
 
@@ -115,13 +115,13 @@ func (a *application) selfTestLatest(n int) error {
 // reexecute executes one operation again and compares the outcomes. On entry, the index "view" holds the state after
 // the operation; on success, it holds the state before the operation. The order of the writes may vary as long as the
 // resulting state is the same.
-func (a *application) reexecute(view *index, o operation) error {
+func (a *application) reexecute(view *index, o executedOp) error {
 	after := make(map[string]cell, len(o.previousCells)) // cloning view instead would make every write copy nodes
 	for _, c := range o.previousCells {
 		after[c.key] = view.get(c.key)
 	}
 	revert(view, o.previousCells)
-	tx := Tx{index: view, rules: o.rules, caller: o.caller}
+	tx := Tx{index: view, activeRulesVersion: o.appliedRulesVersion, caller: o.caller}
 	if result, _ := tx.run(a.apply, "apply", o.op); !bytes.Equal(result, o.result) { // a panic shows in the result
 		return fmt.Errorf("its result was %.64q and then %.64q", o.result, result)
 	}

@@ -23,12 +23,12 @@ func (a *application) SetAuthority(authority *device.Authority) { a.authority = 
 
 // ProveSession implements keyproof.Prover.
 func (a *application) ProveSession(key string) ([]byte, *keyproof.Proof) {
-	return a.devices.get(key).bytes(), keyproof.New(a.tree, keyproof.DeviceTable, key)
+	return a.deviceIndex.get(key).bytes(), keyproof.New(a.tree, keyproof.DeviceTable, key)
 }
 
 // Checks implements protocols.Application.
 func (a *application) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
-	if a.devices.size == 0 {
+	if a.deviceIndex.size == 0 {
 		return dst
 	}
 	for _, part := range a.parts(op) {
@@ -42,7 +42,7 @@ func (a *application) Checks(dst []protocols.SigCheck, op []byte) []protocols.Si
 }
 
 func (a *application) session(key device.Key) (device.Session, bool) {
-	return device.DecodeSession(a.devices.get(string(key[:])).bytes())
+	return device.DecodeSession(a.deviceIndex.get(string(key[:])).bytes())
 }
 
 // precheckRequest runs the checks that are cheaper than verifying the signature.
@@ -79,7 +79,7 @@ func (e *execution) executeRequest(op []byte, space int) []byte {
 	if r.Sequence != s.Sequence+1 {
 		return resultIfFits(space, s.Refusal(r).Encode())
 	}
-	result := e.call(s.Name, r.Op, space-device.ReplyHeader)
+	result := e.callApply(s.Name, r.Op, space-device.ReplyHeader)
 	if result == nil {
 		return nil
 	}
@@ -122,12 +122,12 @@ func (e *execution) executeChange(c *device.Change) device.Status {
 // putDeviceRecord writes to the table of devices.
 func (e *execution) putDeviceRecord(key, value []byte) {
 	c := cell{string(key), string(value), true}
-	e.previousCells.deviceCells = append(e.previousCells.deviceCells, e.devices.set(c))
+	e.previousCells.deviceCells = append(e.previousCells.deviceCells, e.deviceIndex.set(c))
 	e.setLeaf(keyproof.DeviceTable, c)
 }
 
 func (a *application) changeCount() uint64 {
-	if b := a.devices.get(changeCountKey).bytes(); len(b) == 8 {
+	if b := a.deviceIndex.get(changeCountKey).bytes(); len(b) == 8 {
 		return binary.BigEndian.Uint64(b)
 	}
 	return 0
@@ -140,7 +140,7 @@ func (a *application) rosterPage(from []byte) []byte {
 	var entries []byte
 	next, total := binary.BigEndian.Uint64(from), a.changeCount()
 	for ; next < total && len(entries) < device.PageBytes; next++ {
-		entries = append(entries, a.devices.get(string(binary.BigEndian.AppendUint64(nil, next))).value...)
+		entries = append(entries, a.deviceIndex.get(string(binary.BigEndian.AppendUint64(nil, next))).value...)
 	}
 	return device.EncodePage(next, total, entries)
 }

@@ -11,6 +11,6 @@
 //	undo     the previous values of the keys that each unreleased operation wrote
 //
 // An operation writes to the index through a [Tx]. The writes reach the tree once the operation has succeeded. Apply,
-// Rollback and Root cost O(log n) per written key; only Snapshot and Restore visit all n keys. A batch of package
-// opbatch counts as one version, and each of its operations has its own Tx.
+// Rollback and Root cost O(log n) per written key; only Snapshot and Restore visit all n keys. A batch (see package
+// opbatch) counts as one version, and each of its operations has its own Tx.
 package store

@@ -42,7 +42,7 @@ func (a *application) Apply(op []byte, verify protocols.Verify) []byte {
 func (e *execution) execute(op []byte) []byte {
 	switch {
 	case !statemachine.IsReserved(op):
-		return e.call("", op, protocols.MaxOperation)
+		return e.callApply("", op, protocols.MaxOperation)
 	case bytes.HasPrefix(op, []byte(keyproof.Operation)):
 		value, proof := e.Prove(string(op[len(keyproof.Operation):]))
 		return statemachine.Bounded(keyproof.EncodeResult(e.Version()+1, value, proof))
@@ -66,19 +66,19 @@ func (e *execution) executeBatch(ops [][]byte) []byte {
 		if e.partIndex = i; device.IsRequest(op) {
 			reply = reply.Add(e.executeRequest(op, reply.Space(i, len(ops))))
 		} else {
-			reply = reply.Add(e.call("", op, reply.Space(i, len(ops))))
+			reply = reply.Add(e.callApply("", op, reply.Space(i, len(ops))))
 		}
 	}
 	return reply
 }
 
-// call runs the user's apply function. If the result has more bytes than the parameter "space" allows, call returns nil
-// and changes nothing.
-func (e *execution) call(caller string, op []byte, space int) []byte {
+// callApply runs the user's apply function. If the result has more bytes than the parameter "space" allows, callApply
+// returns nil and changes nothing.
+func (e *execution) callApply(caller string, op []byte, space int) []byte {
 	if slices.Contains(e.partsToSkip, e.partIndex) {
 		return resultIfFits(space, []byte(divergence.PanicResult))
 	}
-	tx := Tx{index: e.index, rules: e.rules, caller: caller}
+	tx := Tx{index: e.index, activeRulesVersion: e.rulesVersion, caller: caller}
 	result, err := tx.run(e.apply, "apply", op)
 	if err != nil {
 		e.panickedParts = append(e.panickedParts, e.partIndex)
@@ -93,7 +93,7 @@ func (e *execution) call(caller string, op []byte, space int) []byte {
 		e.updateTree(keyproof.Table, e.index, tx.previousCells[:n-1])
 	}
 	e.retainForUndo(tx.previousCells)
-	e.recentOps.add(operation{e.Version() + 1, e.rules, caller, bytes.Clone(op), result, tx.previousCells})
+	e.recentOps.add(executedOp{e.Version() + 1, e.rulesVersion, caller, bytes.Clone(op), result, tx.previousCells})
 	return result
 }
 

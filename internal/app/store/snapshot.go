@@ -29,7 +29,7 @@ const (
 
 // Snapshot implements protocols.Application.
 func (a *application) Snapshot(w io.Writer) error {
-	version, pairs, devices := a.Version(), a.index.clone(), a.devices.clone()
+	version, pairs, devices := a.Version(), a.index.clone(), a.deviceIndex.clone()
 	return view.Write(w, pairs.size+devices.size, func(w io.Writer) error {
 		if devices.size == 0 {
 			return writeTable(w, binary.BigEndian.AppendUint64([]byte(magic), version), pairs)
@@ -79,7 +79,7 @@ func (a *application) Restore(r io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("reading the store's snapshot: %w", err)
 	}
-	a.index, a.devices, a.tree, a.recentOps = pairs.finish(), devices.finish(), tree, recentOperations{}
+	a.index, a.deviceIndex, a.tree, a.recentOps = pairs.finish(), devices.finish(), tree, recentOperations{}
 	a.undo.Reset(binary.BigEndian.Uint64(header[len(magic):]))
 	return nil
 }

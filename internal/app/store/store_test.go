@@ -245,7 +245,7 @@ func TestAuditAcceptsUnorderedWritesAndChangedRules(t *testing.T) {
 		a.SetRules(rules)
 		applyText(a, "")
 	}
-	require.Less(t, len(a.recentOps.list), maxRecentBytes/(4*entryOverhead))
+	require.Less(t, len(a.recentOps.list), maxRecentBytes/(4*entryOverheadBytes))
 	require.NoError(t, a.Audit())
 }
 

@@ -33,13 +33,13 @@ func revert(x *index, replaced []cell) {
 
 // Tx gives a Func access to the store for the duration of one call. edgebft.Store documents the methods.
 type Tx struct {
-	index         *index // nil once the user's function has returned
-	rules         int
-	caller        string
-	readOnly      bool
-	previousCells []cell // for each write in order, the state of its key before the write
-	lastWrite     cell   // the latest write
-	overLimit     bool
+	index              *index // nil once the user's function has returned
+	activeRulesVersion int
+	caller             string
+	readOnly           bool
+	previousCells      []cell // for each write in order, the state of its key before the write
+	lastWrite          cell   // the latest write
+	overLimit          bool
 }
 
 // run calls f. If f panics or exceeds a limit, its writes are reverted. Only a panic returns an error.
@@ -71,7 +71,7 @@ func (tx *Tx) indexForWrite() *index {
 }
 
 // Rules returns the version of the application's behaviour that applies to this call.
-func (tx *Tx) Rules() int { return tx.rules }
+func (tx *Tx) Rules() int { return tx.activeRulesVersion }
 
 // Caller returns the name of the device that signed the operation, or "".
 func (tx *Tx) Caller() string { return tx.caller }

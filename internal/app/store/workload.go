@@ -17,7 +17,7 @@ import (
 // PutsName is the name of the workload that [Puts] returns.
 const PutsName = "store-puts"
 
-// An operation of the workload is a pair: a key, followed by its value.
+// An operation of the workload is a key-value pair: the key, followed by the value.
 const (
 	putKeySize  = 16
 	putPairSize = 100
@@ -76,13 +76,13 @@ func (a *application) preload(keys int) {
 
 // putGenerator generates the random operations of one client process.
 type putGenerator struct {
-	keys   *arrival.Zipf
-	random *rand.PCG
+	keyDistribution *arrival.Zipf
+	random          *rand.PCG
 }
 
 // Next implements load.Generator.
 func (g putGenerator) Next(int, protocols.Time) (class uint8, op []byte, ok bool) {
-	op = newPair(g.keys.Key(g.random.Uint64()))
+	op = newPair(g.keyDistribution.Key(g.random.Uint64()))
 	binary.BigEndian.PutUint64(op[putKeySize:], g.random.Uint64())
 	return 0, op, true
 }

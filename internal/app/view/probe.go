@@ -17,16 +17,16 @@ func Probe(snapshot func(io.Writer) error) (size int64, ok bool) {
 }
 
 // Meter repeatedly measures the snapshots of one kind of application. The zero value is ready for use.
-type Meter struct{ noViews bool }
+type Meter struct{ writesNoViews bool }
 
 // Size returns the approximate size of a snapshot, or the given fallback if the application writes no state views. Such
 // an application is probed only once, because each probe encodes its state.
 func (m *Meter) Size(snapshot func(io.Writer) error, fallback int64) int64 {
-	if !m.noViews {
+	if !m.writesNoViews {
 		if size, ok := Probe(snapshot); ok {
 			return size
 		}
-		m.noViews = true
+		m.writesNoViews = true
 	}
 	return fallback
 }

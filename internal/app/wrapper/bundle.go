@@ -22,9 +22,9 @@ func BundleSize(op []byte) int {
 // bytesPerTransaction is about the size of a small marketplace transaction.
 const bytesPerTransaction = 128
 
-// LogWeight returns an operation's weight in the log, which is the number of requests that it counts as for the option
-// snapshot_every. A plain operation weighs 1. A bundle weighs roughly its number of transactions, because a restart has
-// to replay each transaction.
+// LogWeight returns an operation's weight in the log, in the unit of the option snapshot_every (requests). A plain
+// operation weighs 1. A bundle weighs roughly its number of transactions, because a restart has to replay each
+// transaction.
 func LogWeight(op []byte) uint64 {
 	if !isBundle(op) {
 		return 1

@@ -157,7 +157,7 @@ func reserveName(what, name string, taken *[]string) error {
 }
 
 // checkEntry returns an error if an entry would make a registry or message table panic. That happens if a field is
-// missing or a message tag is already in use. Tags of a workload's agents and gateways also count as used.
+// missing or a message tag is already in use. The message tags of a workload's agents and gateways also count as used.
 func checkEntry(e *protocols.Entry) (err error) {
 	defer func() {
 		if what := recover(); what != nil {

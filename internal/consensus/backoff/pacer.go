@@ -15,7 +15,7 @@ import (
 type Pacer struct {
 	recentProposals [16]proposal // ring buffer of recent proposals
 	proposalCount   uint
-	// The link is estimated to carry rateBytes of proposals per ratePeriod. measuredAt is the time of that estimate.
+	// The estimated link rate is rateBytes bytes of proposals per ratePeriod. measuredAt is the time of that estimate.
 	rateBytes  int
 	ratePeriod time.Duration
 	measuredAt protocols.Time
@@ -32,8 +32,9 @@ type proposal struct {
 // and no estimate of its link rate, and a slow link may be why its predecessor failed.
 const FirstBatch = 16 << 10
 
-// estimateLifetime is how long a rate estimate stays valid after the queue has drained, in multiples of the timeout.
-const estimateLifetime = 8
+// estimateLifetimeFactor is how long a rate estimate stays valid after the queue has drained, in multiples of the
+// timeout.
+const estimateLifetimeFactor = 8
 
 // Sent records a proposal of the given size.
 func (p *Pacer) Sent(now protocols.Time, bytes int) {
@@ -64,20 +65,20 @@ func (p *Pacer) Limit(env protocols.Env, peers protocols.Group, f int, timeout t
 		// the previous interval. Raise the estimate to that rate. The estimate can be far too low if the queue held
 		// other messages, or waited for a retransmission.
 		carried, per := p.previousInterval.bytes, now.Sub(p.previousInterval.at)
-		if p.ratePeriod > 0 && bytesIn(timeout, carried, per) > bytesIn(timeout, p.rateBytes, p.ratePeriod) {
+		if p.ratePeriod > 0 && bytesCarriedIn(timeout, carried, per) > bytesCarriedIn(timeout, p.rateBytes, p.ratePeriod) {
 			p.rateBytes, p.ratePeriod = carried, per
 		}
 		p.previousInterval, p.currentInterval = p.currentInterval, proposal{at: now}
 	}
-	if p.ratePeriod == 0 || now.Sub(p.measuredAt)/estimateLifetime > timeout {
+	if p.ratePeriod == 0 || now.Sub(p.measuredAt)/estimateLifetimeFactor > timeout {
 		return limit
 	}
-	return int(min(bytesIn(timeout/4, p.rateBytes, p.ratePeriod), int64(limit)))
+	return int(min(bytesCarriedIn(timeout/4, p.rateBytes, p.ratePeriod), int64(limit)))
 }
 
-// bytesIn returns how many bytes a link carries in the time d. The other two parameters give the link's rate, as a
-// number of bytes and the time needed to carry them.
-func bytesIn(d time.Duration, bytes int, per time.Duration) int64 {
+// bytesCarriedIn returns how many bytes a link carries in the time d. The other two parameters give the link's rate, as
+// a number of bytes and the time needed to carry them.
+func bytesCarriedIn(d time.Duration, bytes int, per time.Duration) int64 {
 	permille := int64(d / max(per/1000, 1))
 	return int64(bytes) * min(permille, 1<<20) / 1000
 }

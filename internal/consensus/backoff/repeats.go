@@ -39,10 +39,10 @@ type Repeats[Peer comparable] struct{ peers map[Peer]repeatState }
 
 type repeatState struct {
 	Timer
-	progress   uint64
-	count      int
-	lastSeenAt time.Duration
-	refused    bool // an exchange was refused during the current pause
+	progress           uint64
+	exchangeCount      int
+	lastSeenAt         time.Duration
+	refusedDuringPause bool // an exchange was refused during the current pause
 }
 
 // Allow reports whether an exchange with the peer may take place, and counts the exchange. If the parameter progress is
@@ -60,12 +60,12 @@ func (r *Repeats[Peer]) Allow(now time.Duration, peer Peer, progress uint64) (ok
 		p = repeatState{progress: progress}
 	}
 	if ok = p.Ready(now); ok {
-		if p.count++; p.count >= FreeRepeats {
+		if p.exchangeCount++; p.exchangeCount >= FreeRepeats {
 			p.Pause(now, minRepeatPause, maxRepeatPause)
 		}
 	}
-	warn = !ok && !p.refused
-	p.lastSeenAt, p.refused = now, !ok
+	warn = !ok && !p.refusedDuringPause
+	p.lastSeenAt, p.refusedDuringPause = now, !ok
 	r.peers[peer] = p
 	return ok, warn
 }

@@ -12,9 +12,9 @@ import (
 const (
 	// timeoutFactor is the ratio of the timeout to the measured wait for progress.
 	timeoutFactor = 4
-	// ceilingHalfLife sets how fast the upper limit of the timeout (Timeout.ceiling) decays. A ceiling of length c is
-	// halved after the time ceilingHalfLife*c.
-	ceilingHalfLife = 32
+	// ceilingHalfLifeFactor sets how fast the upper limit of the timeout (Timeout.ceiling) decays. A ceiling of length c
+	// is halved after the time ceilingHalfLifeFactor*c.
+	ceilingHalfLifeFactor = 32
 )
 
 // Timeout is how long a replica waits for progress before it suspects the leader.
@@ -28,28 +28,28 @@ const (
 type Timeout struct {
 	Base, Max time.Duration
 
-	failedLeaders    uint // number of leaders that failed since the last progress
-	ceiling          time.Duration
-	ceilingChangedAt protocols.Time // when the ceiling last changed
-	waits            [32]waitSample
-	lastWaitIndex    int           // index of the latest wait
-	usualWait        time.Duration // see Usual
+	failedLeaderCount uint // number of leaders that failed since the last progress
+	ceiling           time.Duration
+	ceilingChangedAt  protocols.Time // when the ceiling last changed
+	waits             [32]waitSample
+	lastWaitIndex     int           // index of the latest wait
+	usualWait         time.Duration // see Usual
 }
 
 // waitSample records how long the replica waited for a decision, and whether the wait ended in a timeout.
 type waitSample struct {
 	duration time.Duration
-	expired  bool
+	timedOut bool
 }
 
 // Get returns the current timeout.
 func (t *Timeout) Get() time.Duration {
-	return Doubled(max(t.Base, min(timeoutFactor*t.usualWait, t.ceiling)), t.failedLeaders, t.Max)
+	return Doubled(max(t.Base, min(timeoutFactor*t.usualWait, t.ceiling)), t.failedLeaderCount, t.Max)
 }
 
 // AtLeast is like Get, but uses floor as the base timeout if that gives a longer result.
 func (t *Timeout) AtLeast(floor time.Duration) time.Duration {
-	return max(t.Get(), Doubled(floor, t.failedLeaders, t.Max))
+	return max(t.Get(), Doubled(floor, t.failedLeaderCount, t.Max))
 }
 
 // Usual returns how long the replica has recently had to wait for a decision. The result is the latest wait, or the
@@ -60,12 +60,12 @@ func (t *Timeout) AtLeast(floor time.Duration) time.Duration {
 func (t *Timeout) Usual() time.Duration { return t.usualWait }
 
 // Failures returns the number of leaders that failed since the last progress.
-func (t *Timeout) Failures() uint { return t.failedLeaders }
+func (t *Timeout) Failures() uint { return t.failedLeaderCount }
 
 // Fail records a leader change, and doubles the timeout.
 func (t *Timeout) Fail(now protocols.Time) {
 	t.record(waitSample{t.Get(), true})
-	t.failedLeaders = min(t.failedLeaders+1, 32)
+	t.failedLeaderCount = min(t.failedLeaderCount+1, 32)
 	t.ceiling, t.ceilingChangedAt = max(t.ceiling, t.Get()), now
 }
 
@@ -77,18 +77,18 @@ func (t *Timeout) Raise(now protocols.Time, d time.Duration) {
 
 // Progress records a decision, and how long the replica waited for it under the current leader.
 func (t *Timeout) Progress(now protocols.Time, waited time.Duration) {
-	t.failedLeaders = 0
+	t.failedLeaderCount = 0
 	t.record(waitSample{duration: min(waited, t.Max)})
-	slow := slices.ContainsFunc(t.waits[:], func(w waitSample) bool { return !w.expired && w.duration >= t.Base/8 })
+	slow := slices.ContainsFunc(t.waits[:], func(w waitSample) bool { return !w.timedOut && w.duration >= t.Base/8 })
 	var first, second time.Duration
 	for _, w := range t.waits {
-		if slow || !w.expired {
+		if slow || !w.timedOut {
 			first, second = max(first, w.duration), max(second, min(first, w.duration))
 		}
 	}
 	t.usualWait = max(t.waits[t.lastWaitIndex].duration, second)
-	for t.ceiling > t.Base && now.Sub(t.ceilingChangedAt)/ceilingHalfLife >= t.ceiling {
-		t.ceilingChangedAt = t.ceilingChangedAt.Add(ceilingHalfLife * t.ceiling)
+	for t.ceiling > t.Base && now.Sub(t.ceilingChangedAt)/ceilingHalfLifeFactor >= t.ceiling {
+		t.ceilingChangedAt = t.ceilingChangedAt.Add(ceilingHalfLifeFactor * t.ceiling)
 		t.ceiling /= 2
 	}
 }

@@ -25,13 +25,13 @@ const NoteStateTooLarge = "the offered state is too large"
 
 // The limits, which the package comment explains.
 const (
-	initialCredit     = 64 << 10
-	maxCredit         = 4 << 20
-	topUpCredit       = 16 << 10
-	periodsPerTopUp   = 32
-	smallMessageBytes = 1 << 10
-	maxQueuedBytes    = 256 << 10
-	maxBurstCopies    = 3
+	initialCreditBytes  = 64 << 10
+	maxCreditBytes      = 4 << 20
+	topUpCreditBytes    = 16 << 10
+	periodsPerTopUp     = 32
+	smallBytesPerPeriod = 1 << 10
+	maxQueuedBytes      = 256 << 10
+	maxBurstCopies      = 3
 
 	repairReserveBytes = 8 << 20
 	maxRepairCopies    = 4
@@ -40,8 +40,8 @@ const (
 	stateReserveFactor   = 16
 	periodsPerFullRefill = 8192
 
-	refusalsPerPeriod     = 2
-	floodRefusalThreshold = 16
+	toleratedRefusalsPerPeriod = 2
+	floodRefusalThreshold      = 16
 
 	freeReaderCopies   = 8
 	maxItemsPerReplica = 8192
@@ -78,8 +78,8 @@ type account struct {
 	stateReserveUsed  int64 // bytes drawn from the reserve for state transfers
 	repairReserveUsed int64 // bytes drawn from the reserve for resending lost answers
 	smallBytesSent    int   // bytes of small messages in this period
-	refusals          int64
-	items             map[Item]copyCounts
+	refusalCount      int64
+	sentItems         map[Item]copyCounts
 
 	earnedCredit               int64 // Budget.orderedBytes/creditDivisor at the last refill
 	periodStart, toppedUpAt    protocols.Time
@@ -127,7 +127,7 @@ func (b *Budget) Send(to protocols.NodeID, m protocols.WireMessage, x, y uint64)
 // copy of such a message is charged to the peer.
 func (b *Budget) SendCharged(to protocols.NodeID, m protocols.WireMessage) {
 	switch a, size := b.account(to), m.Msgsize(); {
-	case size <= smallMessageBytes && a.smallBytesSent < smallMessageBytes:
+	case size <= smallBytesPerPeriod && a.smallBytesSent < smallBytesPerPeriod:
 		a.smallBytesSent += size
 	case a.credit > 0:
 		a.credit -= int64(size)
@@ -156,16 +156,16 @@ func (b *Budget) AllowReader(to protocols.NodeID, item Item, size int) bool {
 // asked for the block, so a refusal does not count as flooding.
 func (b *Budget) AllowStream(to protocols.NodeID, item Item, size int) bool {
 	a := b.account(to)
-	refusals := a.refusals
+	refusals := a.refusalCount
 	ok := b.AllowReader(to, item, size)
-	a.refusals = refusals
+	a.refusalCount = refusals
 	return ok
 }
 
 // AllowReply reports whether a cached result may be sent to a client again. A small result is always allowed, because
 // it costs about as much to send as the request that asks for it.
 func (b *Budget) AllowReply(k protocols.RequestKey, result []byte) bool {
-	return len(result) <= smallMessageBytes ||
+	return len(result) <= smallBytesPerPeriod ||
 		b.Allow(k.Client, Item{Tag: protocols.TagReply, A: k.Timestamp}, len(result))
 }
 
@@ -175,17 +175,17 @@ func (b *Budget) allow(to protocols.NodeID, item Item, size int, free int32, bou
 	switch {
 	case c.recent >= maxBurstCopies:
 		return b.refuse(a)
-	case size <= smallMessageBytes && a.smallBytesSent < smallMessageBytes:
+	case size <= smallBytesPerPeriod && a.smallBytesSent < smallBytesPerPeriod:
 		a.smallBytesSent += size
 		a.record(item, c, bound)
 		return true
 	case b.isCongested(to, a, c):
 		return b.refuse(a)
-	case c.total < free && a.refusals <= floodRefusalThreshold:
+	case c.total < free && a.refusalCount <= floodRefusalThreshold:
 	case c.total == 0 && free == freeReaderCopies: // block readers poll without backoff, so never charge a first copy
 	case a.credit > 0:
 		a.credit -= int64(size)
-	case c.total < maxRepairCopies && a.refusals <= floodRefusalThreshold && a.repairReserveUsed < repairReserveBytes &&
+	case c.total < maxRepairCopies && a.refusalCount <= floodRefusalThreshold && a.repairReserveUsed < repairReserveBytes &&
 		b.env.Now() >= b.idleAt:
 		a.repairReserveUsed += int64(size)
 	default:
@@ -208,7 +208,7 @@ func (b *Budget) AllowState(to protocols.NodeID, slot uint64, first uint32, size
 		need = 2 * size // some chunks may be lost
 	}
 	switch {
-	case rest <= 0 || c.recent >= maxBurstCopies || a.refusals > floodRefusalThreshold ||
+	case rest <= 0 || c.recent >= maxBurstCopies || a.refusalCount > floodRefusalThreshold ||
 		a.stateReserveUsed+need > b.stateReserveBytes():
 		return b.refuse(a)
 	case b.isCongested(to, a, c):
@@ -226,14 +226,14 @@ func (b *Budget) Refused(peer protocols.NodeID) { b.refuse(b.account(peer)) }
 
 // refuse counts one refusal per request, however many items the request asks for, and returns false.
 func (b *Budget) refuse(a *account) bool {
-	if now := b.env.Now(); a.refusals == 0 || a.refusedAt != now {
-		a.refusals, a.refusedAt = min(a.refusals+1, 2*floodRefusalThreshold), now
+	if now := b.env.Now(); a.refusalCount == 0 || a.refusedAt != now {
+		a.refusalCount, a.refusedAt = min(a.refusalCount+1, 2*floodRefusalThreshold), now
 	}
 	return false
 }
 
 func (b *Budget) stateReserveBytes() int64 {
-	return stateReserveFactor*b.largestStateBytes + initialCredit
+	return stateReserveFactor*b.largestStateBytes + initialCreditBytes
 }
 
 // isCongested reports whether an item must be withheld because earlier answers to the peer are still in the send queue.
@@ -256,30 +256,30 @@ func (b *Budget) account(peer protocols.NodeID) *account {
 		if len(b.accounts) >= maxAccounts {
 			maps.DeleteFunc(b.accounts, func(id protocols.NodeID, _ *account) bool { return !id.IsReplica() })
 		}
-		a = &account{credit: initialCredit, items: make(map[Item]copyCounts), periodStart: now, toppedUpAt: now}
+		a = &account{credit: initialCreditBytes, sentItems: make(map[Item]copyCounts), periodStart: now, toppedUpAt: now}
 		b.accounts[peer] = a
 	}
 	if peer.IsReplica() {
 		gain := earned - a.earnedCredit
-		a.credit, a.earnedCredit = min(a.credit+gain, maxCredit), earned
+		a.credit, a.earnedCredit = min(a.credit+gain, maxCreditBytes), earned
 		a.stateReserveUsed, a.repairReserveUsed = max(a.stateReserveUsed-gain, 0), max(a.repairReserveUsed-gain, 0)
 	}
 	if periods := int64(now.Sub(a.periodStart) / b.period); periods > 0 {
 		a.periodStart, a.smallBytesSent = a.periodStart.Add(time.Duration(periods)*b.period), 0
 		periods = min(periods, periodsPerFullRefill)
-		a.refusals = max(a.refusals-periods*refusalsPerPeriod, 0)
+		a.refusalCount = max(a.refusalCount-periods*toleratedRefusalsPerPeriod, 0)
 		a.repairReserveUsed = max(a.repairReserveUsed-periods*repairReserveBytes/periodsPerFullRefill, 0)
 		a.stateReserveUsed = max(a.stateReserveUsed-periods*max(b.stateReserveBytes()/periodsPerFullRefill+1,
-			smallMessageBytes), 0)
+			smallBytesPerPeriod), 0)
 	}
 	if now.Sub(a.toppedUpAt) >= periodsPerTopUp*b.period {
-		a.credit, a.toppedUpAt = max(a.credit, topUpCredit), now
+		a.credit, a.toppedUpAt = max(a.credit, topUpCreditBytes), now
 	}
 	return a
 }
 
 func (b *Budget) copiesSent(a *account, item Item) copyCounts {
-	c := a.items[item]
+	c := a.sentItems[item]
 	if now := b.env.Now(); c.total == 0 || now.Sub(c.recentSince) >= b.period/2 {
 		c.recent, c.recentSince = 0, now
 	}
@@ -287,8 +287,8 @@ func (b *Budget) copiesSent(a *account, item Item) copyCounts {
 }
 
 func (a *account) record(item Item, c copyCounts, bound int) {
-	if c.total == 0 && len(a.items) >= bound {
-		clear(a.items)
+	if c.total == 0 && len(a.sentItems) >= bound {
+		clear(a.sentItems)
 	}
-	a.items[item] = copyCounts{total: min(c.total, freeReaderCopies) + 1, recent: c.recent + 1, recentSince: c.recentSince}
+	a.sentItems[item] = copyCounts{total: min(c.total, freeReaderCopies) + 1, recent: c.recent + 1, recentSince: c.recentSince}
 }

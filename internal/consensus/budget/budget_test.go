@@ -40,7 +40,7 @@ func TestFirstCopiesAreFree(t *testing.T) {
 		h.advanceClock(time.Microsecond)
 		require.True(t, b.Allow(1, item(i), mib))
 	}
-	require.LessOrEqual(t, len(b.accounts[1].items), maxItemsPerReplica)
+	require.LessOrEqual(t, len(b.accounts[1].sentItems), maxItemsPerReplica)
 }
 
 func TestFurtherCopiesArePaidByOrderingOrTime(t *testing.T) {
@@ -78,7 +78,7 @@ func TestDiscardedAnswerIsRepeatedFromABoundedReserve(t *testing.T) {
 		return sent
 	}
 	require.Equal(t, count, answer())
-	require.Equal(t, (initialCredit+repairReserveBytes)/size, answer())
+	require.Equal(t, (initialCreditBytes+repairReserveBytes)/size, answer())
 }
 
 func TestFloodPaysForFirstCopiesUntilItStops(t *testing.T) {
@@ -138,7 +138,7 @@ func TestLargeRepliesAreLimitedAndAccountsBounded(t *testing.T) {
 			h.advanceClock(period)
 			require.Equal(t, want, b.AllowReply(k, result))
 		}
-		require.True(t, b.AllowReply(k, result[:smallMessageBytes]))
+		require.True(t, b.AllowReply(k, result[:smallBytesPerPeriod]))
 	}
 	require.LessOrEqual(t, len(b.accounts), maxAccounts)
 }
@@ -156,7 +156,7 @@ func TestReaderIsServedAgainAfterCongestion(t *testing.T) {
 			h.advanceClock(time.Microsecond)
 			require.False(t, allow(protocols.FirstAgent, item(1), mib))
 		}
-		require.Equal(t, streamed, b.accounts[protocols.FirstAgent].refusals == 0)
+		require.Equal(t, streamed, b.accounts[protocols.FirstAgent].refusalCount == 0)
 		h.queueDelay = 0
 		for i := range 3 {
 			h.advanceClock(time.Microsecond)

@@ -26,9 +26,9 @@
 //     Until it slows down, it pays for first copies too and cannot use the reserves. First copies stay free for a
 //     configured reader of blocks, because readers poll without backing off.
 //
-// A flooding peer therefore gets about 1/(4n) of the ordered bytes. A Byzantine peer that avoids refusals can pretend
-// to lag forever, and a single replica cannot detect the pretence. Besides its credit and reserves, that peer receives
-// one extra copy of everything that is ordered.
+// The answers to a flooding peer therefore total about 1/(4n) of the ordered bytes. A Byzantine peer that avoids
+// refusals can pretend to lag forever, and a single replica cannot detect the pretence. Besides its credit and
+// reserves, that peer receives one extra copy of everything that is ordered.
 //
 // # Safety and liveness
 //

@@ -17,7 +17,7 @@ const NoteResolved = "own state matches the stable checkpoint again"
 // Remedy tells the operator how to resolve a divergence.
 const Remedy = "a single diverged replica fetches the others' state at a checkpoint; if the cluster stalls, make " +
 	"the application deterministic, stop all replicas and start them on the corrected program; if that fails, use " +
-	"cluster backup --offline and cluster restore --trust-replica (" + guidePath + ")"
+	"cluster backup --offline and cluster restore --trust-replica (" + operatorGuidePath + ")"
 
 // Monitor raises an alarm once f+1 peers report a state that differs from this replica's. The alarm is an event with
 // the note protocols.NoteWrongState. At least one of those peers is correct, so Byzantine replicas alone cannot raise

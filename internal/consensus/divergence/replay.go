@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// guidePath is the page to which messages refer the operator.
-const guidePath = "docs/operations/application-bugs.md"
+// operatorGuidePath is the page to which messages refer the operator.
+const operatorGuidePath = "docs/operations/application-bugs.md"
 
 // CheckReplay compares the digest of the finalized state after index requests with the checkpoint that an earlier
 // incarnation recorded for the same index, if any. It returns an error if they differ. The journal may be nil.
@@ -27,7 +27,7 @@ func CheckReplay(journal protocols.Journal, index uint64, digest protocols.Diges
 func ReplayError(index uint64) error {
 	return fmt.Errorf("the replayed state after %d requests does not match its checkpoint, so this program executes "+
 		"a committed operation differently; reinstall the previous program, and introduce the change with "+
-		"cluster upgrade --rules (%s)", index, guidePath)
+		"cluster upgrade --rules (%s)", index, operatorGuidePath)
 }
 
 // PanicReporter is implemented by applications that recover from panics in the user's code. An operation that panics
@@ -50,7 +50,8 @@ type PartSkipper interface {
 	SkipParts(parts []int)
 }
 
-// BatchJournal is a protocols.Journal that can record the panics of several parts of an operation with one disk sync.
+// BatchJournal is a protocols.Journal that needs only one disk sync to record that several parts of an operation
+// panicked.
 type BatchJournal interface {
 	RecordPanics(index uint64, fingerprints []protocols.Digest)
 }

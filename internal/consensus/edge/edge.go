@@ -13,8 +13,8 @@ const Name = "edge"
 // WireVersion is the wire protocol version that introduced the messages of the option "edge". It is used as their
 // MessageType.Since.
 //
-// Older releases reject the option, and so never receive these messages. The messages still need a version, because the
-// handshake with an older release compares all message types of the common wire version.
+// Older releases reject the option, and so never receive these messages. The messages still need a version, so that the
+// handshake with an older release leaves them out when it compares the message types of the common wire version.
 const WireVersion = 3
 
 // Option returns the declaration of the option. Its argument describes the option's effect on the calling protocol.

@@ -63,8 +63,8 @@ func (list Requests) MarshalMsg(b []byte) ([]byte, error) {
 			header[headerSize-1] |= 1
 		}
 		n := min(len(r.Op), opPrefixSize)
-		b = appendChanges(b, lastHeader[:], header[:])
-		b = appendChanges(b, lastPrefix[:n], r.Op[:n])
+		b = appendDelta(b, lastHeader[:], header[:])
+		b = appendDelta(b, lastPrefix[:n], r.Op[:n])
 		b = append(append(append(b, r.Op[n:]...), r.Ident...), r.Auth...)
 	}
 	return b, nil
@@ -86,7 +86,7 @@ func (list *Requests) UnmarshalMsg(b []byte) ([]byte, error) {
 	var prefix [opPrefixSize]byte
 	for range count {
 		var ok bool
-		if b, ok = applyChanges(header[:], b); !ok {
+		if b, ok = applyDelta(header[:], b); !ok {
 			return nil, errMalformed
 		}
 		field := func(at int) uint32 { return binary.BigEndian.Uint32(header[at:]) }
@@ -95,7 +95,7 @@ func (list *Requests) UnmarshalMsg(b []byte) ([]byte, error) {
 			return nil, errTooLarge
 		}
 		n, size := min(int(op), opPrefixSize), int(op+ident+auth)
-		if b, ok = applyChanges(prefix[:n], b); !ok || len(b) < size-n {
+		if b, ok = applyDelta(prefix[:n], b); !ok || len(b) < size-n {
 			return nil, errMalformed
 		}
 		data := append(append(make([]byte, 0, size), prefix[:n]...), b[:size-n]...)
@@ -108,9 +108,9 @@ func (list *Requests) UnmarshalMsg(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// appendChanges appends the difference between the slices last and next: a bitmap of the positions that differ,
+// appendDelta appends the difference between the slices last and next: a bitmap of the positions that differ,
 // followed by the new bytes at those positions. It updates last to match next.
-func appendChanges(b, last, next []byte) []byte {
+func appendDelta(b, last, next []byte) []byte {
 	bitmap := len(b)
 	b = append(b, make([]byte, (len(next)+7)/8)...)
 	for i, v := range next {
@@ -122,8 +122,8 @@ func appendChanges(b, last, next []byte) []byte {
 	return b
 }
 
-// applyChanges is the inverse of appendChanges. It returns the remaining input.
-func applyChanges(last, b []byte) (rest []byte, ok bool) {
+// applyDelta is the inverse of appendDelta. It returns the remaining input.
+func applyDelta(last, b []byte) (rest []byte, ok bool) {
 	size := (len(last) + 7) / 8
 	if len(b) < size {
 		return nil, false

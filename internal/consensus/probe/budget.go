@@ -27,15 +27,15 @@ const (
 // Budget limits how many clients may retransmit to it, and how many "queue full" replies it sends. See the package
 // comment. The zero value is ready for use.
 type Budget struct {
-	waitingRequests []protocols.RequestKey    // missing requests that clients asked about during a stall, oldest first
-	mayRetransmit   map[protocols.NodeID]bool // whether the client of a waiting request may retransmit
-	refusals        int
+	waitingRequests     []protocols.RequestKey    // missing requests that clients asked about during a stall, oldest first
+	mayRetransmit       map[protocols.NodeID]bool // whether the client of a waiting request may retransmit
+	queueFullReplyCount int
 }
 
 // Refuse tells a client that its request does not fit into the queue, if the budget allows it.
 func (b *Budget) Refuse(env protocols.Env, r *protocols.Request) {
-	if b.refusals < budgetSize {
-		b.refusals++
+	if b.queueFullReplyCount < budgetSize {
+		b.queueFullReplyCount++
 		env.Send(r.Client, &Busy{Timestamp: r.Timestamp, Full: true})
 	}
 }
@@ -61,11 +61,11 @@ func (b *Budget) Limit(client protocols.NodeID, m *Probe, answer *Busy, clientMa
 // Reset refills the budget. A backup calls it after executing a new request; the leader calls Invite instead.
 func (b *Budget) Reset() { *b = Budget{} }
 
-// Invite is called by the leader to reset the budget. It also asks some clients to resend requests that they have been
-// waiting for since before this replica became the leader, oldest first. Invite skips the requests for which its
-// callback returns true, which means that the replica has already queued or executed them.
+// Invite is called by the leader to reset the budget. It also asks some clients to resend requests that were already
+// waiting when this replica became the leader, oldest first. The callback "has" reports whether the replica has already
+// queued or executed a request; Invite skips such requests.
 func (b *Budget) Invite(env protocols.Env, has func(protocols.RequestKey) bool) {
-	b.mayRetransmit, b.refusals = nil, 0
+	b.mayRetransmit, b.queueFullReplyCount = nil, 0
 	for sent := 0; sent < invitationsPerRequest &&
 		len(b.waitingRequests) > 0; b.waitingRequests = b.waitingRequests[1:] {
 		if k := b.waitingRequests[0]; !has(k) {

@@ -13,8 +13,8 @@
 //	WANT    the primary asks for the requests that it lacks, in an OFFER with a flag     package smr
 //	ECHO    while it waits for progress, a replica measures the round trip to its peers  Meter.Measure, Meter.OnEcho
 //
-// With BUSY from f+1 replicas the client doubles its timeout instead of retransmitting. Without them it retransmits
-// when the timeout expires, as in the protocol's paper, so a crashed leader is noticed no later than without probes. A
+// If f+1 replicas answer BUSY, the client doubles its timeout instead of retransmitting. Otherwise it retransmits when
+// the timeout expires, as in the protocol's paper, so a crashed leader is noticed no later than without probes. A
 // replica whose queue is full sends BUSY at once, and the client backs off.
 //
 // If a replica is known to answer probes, a late answer alone does not make the client retransmit to it.
@@ -42,8 +42,9 @@
 // "queue full" replies between two executions.
 //
 // Faulty clients can use up the budget. To bound the resulting delay, the budget applies only to a request's first two
-// rounds, and for at most Config.Max. Every probe is still answered. If correct replicas were silent, a faulty replica
-// could complete the quorum of answers late, and so control the round trip that the client measures.
+// rounds, and for at most Config.Max. Replicas answer every probe even when the budget is used up. If correct replicas
+// were silent, a faulty replica could complete the quorum of answers late, and so control the round trip that the
+// client measures.
 //
 // # Why it is safe and live
 //
@@ -63,8 +64,8 @@
 //
 // Peers of an older release never get these messages. Their silence leads to plain retransmissions.
 //
-// Batch sizes are no evidence of overload. A leader can fill batches by waiting, and an overloaded leader sends small
-// batches if its backlog is in the network.
+// Batch sizes cannot replace probes as evidence of overload. A leader can fill batches by waiting, and an overloaded
+// leader sends small batches if its backlog is in the network.
 //
 // With Config.Reports, a client also waits for a replica to work through its inbox before the client retransmits to
 // that replica. This wait lasts at most 64 times Config.Max. A faulty replica can thereby delay only the
@@ -75,8 +76,8 @@
 // A client measures the time from a probe until Config.Need replicas have answered. It waits at least eight such round
 // trips before it retransmits, and raises Config.Max to 64 round trips if that is longer. A replica measures the time
 // from an ECHO until n-f-1 other replicas have replied. The ECHO is padded to the size of a request. Correct replicas
-// alone can form both quorums, so no faulty replica, not even the leader, can lengthen a measurement. A leader whose
-// link is busy does not measure, and adopts the round trip that f+1 replicas report.
+// alone can supply the answers that either measurement needs, so no faulty replica, not even the leader, can lengthen a
+// measurement. A leader whose link is busy does not measure, and adopts the round trip that f+1 replicas report.
 //
 // An outage inflates one measurement. The replica then measures again at once, and caps its estimate at eight times the
 // latest measurement. It also rechecks a raised estimate every 128 decisions. Estimates are bounded. They only lengthen

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// One in every requestsPerWaitSample requests of a process sends a probe if it has waited for a long time. These
-	// probes let the replicas sample the clients' waiting times.
+	// In each process, one request out of every requestsPerWaitSample sends a probe after a long wait. These probes let
+	// the replicas sample the clients' waiting times.
 	requestsPerWaitSample = 8
 	// probeTurnsPerMaxWait applies while no request of the host completes. It is the number of late requests that get a
 	// turn (permission to probe) in each period of Config.Max.
@@ -99,7 +99,7 @@ func (h *Host) recordCompletion(r *Retry, now protocols.Time) {
 //   - a replica asked for a lost request, or
 //   - the client cancelled the Retry to act on the answers to the probe.
 func (r *Retry) recoveredByProbe(now protocols.Time) bool {
-	copied := slices.ContainsFunc(r.peers, func(p peer) bool { return p.resentRound == r.rounds })
+	copied := slices.ContainsFunc(r.peers, func(p peer) bool { return p.resentRound == r.roundCount })
 	return r.timer == 0 || r.waitAfterProbe == 0 &&
 		(copied || r.answerCount < r.cfg.Need || now.Sub(r.probedAt) <= 2*r.rtt.estimate)
 }

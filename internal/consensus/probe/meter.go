@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// minPadding and maxPadding bound the size of an ECHO's padding, in bytes.
-	minPadding, maxPadding = 1 << 10, 64 << 10
+	// minPaddingBytes and maxPaddingBytes bound the size of an ECHO's padding, in bytes.
+	minPaddingBytes, maxPaddingBytes = 1 << 10, 64 << 10
 	// roundTripsBetweenEchoes is the pause between two measurements, in round trips. The pause limits the share of the
 	// link's bandwidth that is spent on measurements.
 	roundTripsBetweenEchoes = 16
@@ -21,7 +21,7 @@ const (
 	remeasureThreshold = 128
 )
 
-var padding [maxPadding]byte
+var padding [maxPaddingBytes]byte
 
 // MeterConfig configures a Meter.
 type MeterConfig struct {
@@ -51,7 +51,7 @@ type Meter struct {
 	sentAt             protocols.Time
 	decisionsSinceEcho int // number of decisions since sentAt
 	retryAt            protocols.Time
-	retries            backoff.Interval
+	retryBackoff       backoff.Interval
 
 	pingedAt protocols.Time // time of the last ping that found the link idle
 }
@@ -67,7 +67,7 @@ func (m *Meter) Trip() time.Duration { return m.roundTrip }
 
 // NoteRequest records the size of an operation that the leader has to send.
 func (m *Meter) NoteRequest(bytes int) {
-	if bytes = min(max(bytes, minPadding), maxPadding); m.requestBytes == 0 {
+	if bytes = min(max(bytes, minPaddingBytes), maxPaddingBytes); m.requestBytes == 0 {
 		m.requestBytes = bytes
 	}
 	m.requestBytes += (bytes - m.requestBytes) / 8
@@ -130,12 +130,12 @@ func (m *Meter) queueDelay() time.Duration {
 	return backoff.Congestion(m.env, m.cfg.Replicas, m.cfg.F, max(m.cfg.Min, m.roundTrip/4))
 }
 
-func (m *Meter) paddingSize() int { return max(m.requestBytes, minPadding) }
+func (m *Meter) paddingSize() int { return max(m.requestBytes, minPaddingBytes) }
 
 func (m *Meter) sendEcho() {
 	echo := &Echo{Round: m.lastEcho.Round + 1, Trip: uint64(m.localRTT.estimate), Padding: padding[:m.paddingSize()]}
 	m.lastEcho, m.sentAt, m.decisionsSinceEcho = *echo, m.env.Now(), 0
-	m.retryAt = m.sentAt.Add(m.retries.Next(m.env.Rand(), max(roundTripsBetweenEchoes*m.cfg.Min, timeoutFactor*m.roundTrip),
+	m.retryAt = m.sentAt.Add(m.retryBackoff.Next(m.env.Rand(), max(roundTripsBetweenEchoes*m.cfg.Min, timeoutFactor*m.roundTrip),
 		m.cfg.Max))
 	m.localRTT.recordProbe(m.sentAt, echo.Round, len(m.cfg.Replicas))
 	m.env.Multicast(m.cfg.Replicas, echo)
@@ -162,7 +162,7 @@ func (m *Meter) OnEcho(from protocols.NodeID, e *Echo) (fallen bool) {
 // delays only one ECHO, so a second measurement distinguishes an outage from a slow link. Second, the ECHO carries the
 // new estimate to the leader, whose link is too busy for its own measurements.
 func (m *Meter) onRoundTripSample() {
-	m.retries.Reset()
+	m.retryBackoff.Reset()
 	for id := range m.reportedRoundTrips {
 		m.reportedRoundTrips[id] = min(m.reportedRoundTrips[id], maxEstimateRatio*m.localRTT.estimate)
 	}

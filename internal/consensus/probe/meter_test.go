@@ -75,7 +75,7 @@ func TestMeterEstimate(t *testing.T) {
 			m.Measure()
 		}, s},
 		{"requests have become smaller", func(m *meteredReplica) {
-			m.NoteRequest(maxPadding)
+			m.NoteRequest(maxPaddingBytes)
 			m.reply(s, 1, 1, 2)
 			m.reply(s, 2, 1, 2)
 			for range 8 {
@@ -121,5 +121,5 @@ func TestMeterPausesUnlessRequestsGrow(t *testing.T) {
 	m.NoteRequest(1 << 20)
 	m.Measure()
 	require.Len(t, m.sent, 3)
-	require.Len(t, m.sent[2].Padding, maxPadding)
+	require.Len(t, m.sent[2].Padding, maxPaddingBytes)
 }

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// trackedClients is the number of clients for which a Progress records the last execution.
-	trackedClients = 256
+	// maxTrackedClients is the number of clients for which a Progress records the last execution.
+	maxTrackedClients = 256
 	// trackingTimeout is the idle time after which another client may replace a tracked client.
 	trackingTimeout = 16 * time.Second
 	// bytesPerWorkUnit is the number of operation bytes that count as one unit of work. Each request also counts as one
@@ -26,9 +26,10 @@ const (
 // Progress tracks the order in which a replica sees requests being served, in bounded time and space. The zero value is
 // ready for use.
 //
-// A client has one open request at a time, so it issued each request after its previous request was served. If a
-// request is served although it was issued long after another request that still waits, the leader is not serving its
-// queue in order. This test needs no knowledge of the leader's queue, the cluster's capacity or the network's speed.
+// A client has one open request at a time, so it issued each request after its previous request was served. That gives
+// a lower bound on the time at which a request was issued. If the leader serves a request that was issued long after a
+// request that is still waiting, the leader is not serving its queue in order. This test needs no knowledge of the
+// leader's queue, the cluster's capacity or the network's speed.
 //
 // Clients that are mostly idle send too rarely for this test. The waiting times of served requests are therefore used
 // as a second signal; see Starved.
@@ -40,7 +41,7 @@ type Progress struct {
 	lastServedAt    protocols.Time // when the last request was served
 	overtakenBefore protocols.Time // a request issued after this time was served, overtaking older requests
 	workUnits       uint64         // one unit per request, and one more per bytesPerWorkUnit
-	clients         *[trackedClients]servedClient
+	clients         *[maxTrackedClients]servedClient
 
 	// These fields are for the method Slow. Each time the leader completes another minWorkUnits of work, they record the
 	// time and the value of workUnits.
@@ -64,14 +65,14 @@ func (p *Progress) Served(now protocols.Time, k protocols.RequestKey, bytes int)
 	client := k.Client
 	p.waits.recordServed(now, k)
 	if p.clients == nil {
-		p.clients = new([trackedClients]servedClient)
+		p.clients = new([maxTrackedClients]servedClient)
 	}
 	p.lastServedAt = now
 	p.workUnits += 1 + uint64(bytes/bytesPerWorkUnit)
 	if p.workUnits-p.workUnitsAtMinWork >= minWorkUnits {
 		p.minWorkDoneAt, p.workUnitsAtMinWork = now, p.workUnits
 	}
-	switch s := &p.clients[uint32(client)%trackedClients]; {
+	switch s := &p.clients[uint32(client)%maxTrackedClients]; {
 	case s.client == client:
 		p.overtakenBefore, s.at = max(p.overtakenBefore, s.at), now
 	case s.client == 0 || now.Sub(s.at) > trackingTimeout:

@@ -77,13 +77,13 @@ type Retry struct {
 	postponed       bool           // the Host has delayed the probe of the current round
 
 	// State of the current round. A round is one retransmission timeout, with a probe sent halfway through.
-	wait                         time.Duration
+	roundLength                  time.Duration
 	waitAfterProbe               time.Duration // the part of the wait that follows the probe; 0 once the probe is sent
-	rounds                       int           // number of rounds started
+	roundCount                   int           // number of rounds started
 	answerCount, busyAnswerCount int
 	isHeldByReplica              bool // a replica has confirmed that it holds the request
 	lastRoundUnconfirmed         bool // in the previous round, no replica confirmed that it holds the request
-	refusals                     int  // number of replicas that have reported a full queue
+	refusalCount                 int  // number of replicas that have reported a full queue
 	hasBackedOff                 bool // the round was lengthened because a queue was full
 }
 
@@ -110,11 +110,11 @@ func (r *Retry) Start(timestamp uint64, to protocols.NodeID, extra time.Duration
 	now := r.env.Now()
 	r.timestamp, r.firstRecipient, r.startedAt, r.sentAt, r.peers, r.lastRoundUnconfirmed =
 		timestamp, to, now, now, r.peers[:0], false
-	r.rounds, r.noRetransmitUntil, r.wasUnanswered, r.invokedAt, r.overdueRound = 0, 0, false, now, 0
+	r.roundCount, r.noRetransmitUntil, r.wasUnanswered, r.invokedAt, r.overdueRound = 0, 0, false, now, 0
 	r.mayProbeUntil, r.reportsLongWait = 0, r.cfg.Host.requestCount%requestsPerWaitSample == 0
 	r.cfg.Host.requestCount++
-	r.wait = min(max(r.cfg.Timeout+extra, timeoutFactor*r.usualLatency), r.maxWait())
-	r.startRound(r.wait)
+	r.roundLength = min(max(r.cfg.Timeout+extra, timeoutFactor*r.usualLatency), r.maxWait())
+	r.startRound(r.roundLength)
 }
 
 // Redirect records that the client has sent the request to another replica on its own initiative, and restarts the
@@ -122,7 +122,7 @@ func (r *Retry) Start(timestamp uint64, to protocols.NodeID, extra time.Duration
 func (r *Retry) Redirect(to protocols.NodeID) {
 	r.env.CancelTimer(r.timer)
 	r.firstRecipient, r.sentAt, r.peers = to, r.env.Now(), r.peers[:0]
-	r.startRound(r.wait)
+	r.startRound(r.roundLength)
 }
 
 // Backdate adds d to the request's age. d is the time that the request spent in other protocol instances before Start
@@ -130,8 +130,8 @@ func (r *Retry) Redirect(to protocols.NodeID) {
 func (r *Retry) Backdate(d time.Duration) {
 	if r.invokedAt = r.startedAt.Add(-d); d >= r.maxWait() {
 		r.Cancel()
-		r.wait, r.rounds = r.cfg.Timeout, 0
-		r.startRound(r.wait)
+		r.roundLength, r.roundCount = r.cfg.Timeout, 0
+		r.startRound(r.roundLength)
 	}
 }
 
@@ -168,7 +168,7 @@ func (r *Retry) Starved() bool {
 }
 
 // Round returns the number of the current retry round, as sent in Probe.Round.
-func (r *Retry) Round() uint32 { return uint32(r.rounds) }
+func (r *Retry) Round() uint32 { return uint32(r.roundCount) }
 
 // maxWait returns Config.Max, raised for a slow network.
 func (r *Retry) maxWait() time.Duration { return Bound(r.cfg.Max, r.roundTrip()) }
@@ -181,8 +181,8 @@ func (r *Retry) startRound(wait time.Duration) {
 	if r.cfg.Early != nil && r.injectionPoints.Hit(r.cfg.Early) {
 		wait /= 4
 	}
-	r.rounds++
-	r.waitAfterProbe, r.answerCount, r.busyAnswerCount, r.refusals, r.isHeldByReplica, r.hasBackedOff =
+	r.roundCount++
+	r.waitAfterProbe, r.answerCount, r.busyAnswerCount, r.refusalCount, r.isHeldByReplica, r.hasBackedOff =
 		0, 0, 0, 0, false, false
 	for i := range r.peers {
 		r.peers[i].answered, r.peers[i].refused = false, false
@@ -208,8 +208,8 @@ func (r *Retry) ownsTimer(t protocols.Timer) bool {
 
 // backOff begins the next round, which is twice as long.
 func (r *Retry) backOff() {
-	r.wait = backoff.Doubled(r.wait, 1, r.maxWait())
-	r.startRound(backoff.Jitter(r.env.Rand(), r.wait))
+	r.roundLength = backoff.Doubled(r.roundLength, 1, r.maxWait())
+	r.startRound(backoff.Jitter(r.env.Rand(), r.roundLength))
 }
 
 // initPeers creates the table of peers. It runs lazily, because a request that is answered in time never needs the
@@ -224,8 +224,8 @@ func (r *Retry) initPeers() {
 }
 
 // isCopyQueued reports whether the last copy of the request that was sent to a replica is still in the local send
-// queue. If no copy was sent to that replica, it reports whether a copy sent at the start of the request would still be
-// queued.
+// queue. If no copy was sent to that replica, it reports whether a copy would still be queued had it been sent when the
+// request started.
 func (r *Retry) isCopyQueued(id protocols.NodeID) bool {
 	d := protocols.QueueDelay(r.env, id)
 	return d > 0 && d >= r.env.Now().Sub(r.peers[id].sentAt)
@@ -234,7 +234,7 @@ func (r *Retry) isCopyQueued(id protocols.NodeID) bool {
 // needsNoCopy reports whether a replica has recently answered that it needs no retransmission of the request.
 func (r *Retry) needsNoCopy(id protocols.NodeID) bool {
 	final := r.peers[id].noCopyNeededRound
-	return final > 0 && (final >= r.rounds-1 || r.cfg.Reports && final >= r.rounds-maxInFlightFactor)
+	return final > 0 && (final >= r.roundCount-1 || r.cfg.Reports && final >= r.roundCount-maxInFlightFactor)
 }
 
 // isCopyInFlight reports whether the last retransmission to a replica may still be on its way, because the replica has
@@ -292,7 +292,7 @@ func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group
 		if r.needsNoCopy(id) || r.isCopyInFlight(id) || r.awaitsAnswer(id) || r.isCopyQueued(id) {
 			to = to.Without(id)
 		} else {
-			r.peers[id].sentAt, r.peers[id].hasCopy, r.peers[id].resentRound, r.sentAt = now, true, r.rounds, now
+			r.peers[id].sentAt, r.peers[id].hasCopy, r.peers[id].resentRound, r.sentAt = now, true, r.roundCount, now
 		}
 	}
 	r.backOff()
@@ -302,14 +302,14 @@ func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group
 // sendProbe sends the probe of the current round.
 func (r *Retry) sendProbe(now protocols.Time) {
 	if r.postponed { // lengthen the wait as if the backoff had continued while the probe was postponed
-		r.wait = max(r.wait, min(now.Sub(r.sentAt), r.maxWait()))
+		r.roundLength = max(r.roundLength, min(now.Sub(r.sentAt), r.maxWait()))
 	}
-	waited := min(now.Sub(r.startedAt), r.wait)
-	if r.cfg.Reports { // r.wait is capped, and may be shorter than the time to transmit one request
+	waited := min(now.Sub(r.startedAt), r.roundLength)
+	if r.cfg.Reports { // r.roundLength is capped, and may be shorter than the time to transmit one request
 		waited = max(waited, min(now.Sub(r.startedAt), r.usualLatency))
 	}
 	if r.untilOverdue() <= 0 {
-		waited, r.overdueRound = max(waited, r.maxWait()), cmp.Or(r.overdueRound, r.rounds)
+		waited, r.overdueRound = max(waited, r.maxWait()), cmp.Or(r.overdueRound, r.roundCount)
 	}
 	r.probedAt = now
 	r.rtt.recordProbe(now, r.Round(), len(r.cfg.Replicas))
@@ -330,7 +330,7 @@ func (r *Retry) shouldDefer(now protocols.Time) bool {
 	if now < r.noRetransmitUntil {
 		return true
 	}
-	if r.cfg.Reports && r.answerCount < r.cfg.Need && r.rounds <= 2 && r.wait < r.maxWait() {
+	if r.cfg.Reports && r.answerCount < r.cfg.Need && r.roundCount <= 2 && r.roundLength < r.maxWait() {
 		return true
 	}
 	if now.Sub(r.startedAt) < minWaitRoundTrips*r.roundTrip() {
@@ -346,8 +346,8 @@ func (r *Retry) shouldDefer(now protocols.Time) bool {
 	return r.cfg.Need > 0 && r.busyAnswerCount >= r.cfg.Need && excused && waited < r.deferralLimit()
 }
 
-// deferralLimit returns the maximum time for which BUSY answers can defer a retransmission. The limit depends only
-// weakly on the usual latency, because a faulty leader can influence both that latency and the answers.
+// deferralLimit returns the maximum time for which BUSY answers can defer a retransmission. By design, the limit
+// depends only weakly on the usual latency: a faulty leader can influence both that latency and the answers.
 func (r *Retry) deferralLimit() time.Duration {
 	switch bound := r.maxWait(); {
 	case r.sentAt == r.startedAt && r.startedAt.Sub(r.invokedAt) >= bound:
@@ -376,9 +376,9 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 		// faulty replica can delay the request by at most one round.
 		if !p.refused {
 			p.refused = true
-			r.refusals++
+			r.refusalCount++
 		}
-		if (from == r.firstRecipient || r.firstRecipient == protocols.Nobody && r.refusals >= r.cfg.Need) &&
+		if (from == r.firstRecipient || r.firstRecipient == protocols.Nobody && r.refusalCount >= r.cfg.Need) &&
 			!r.hasBackedOff && r.waitAfterProbe > 0 {
 			r.env.CancelTimer(r.timer)
 			r.backOff()
@@ -389,7 +389,7 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 	r.isHeldByReplica, p.answeredRound = r.isHeldByReplica || m.Held, max(p.answeredRound, int(m.Round))
 	r.hasEverAnswered[from] = true
 	if p.noCopyNeededRound = 0; m.Final {
-		p.noCopyNeededRound = r.rounds
+		p.noCopyNeededRound = r.roundCount
 	}
 	// Send a copy to a newly discovered leader even if it reports Stalled, because an idle cluster reports Stalled too.
 	lost, newLeader := p.hasCopy && !m.Stalled && !p.answered, !p.hasCopy && m.Leads
@@ -400,7 +400,7 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 	if m.Held || !lost && !newLeader || r.isCopyInFlight(from) || r.isCopyQueued(from) {
 		return false
 	}
-	p.sentAt, p.hasCopy, p.resentRound = r.env.Now(), true, r.rounds
+	p.sentAt, p.hasCopy, p.resentRound = r.env.Now(), true, r.roundCount
 	return true
 }
 
@@ -409,7 +409,7 @@ func (r *Retry) countAnswer(m *Busy) {
 	if r.answerCount++; !m.Stalled {
 		r.busyAnswerCount++
 	}
-	if r.rounds == r.overdueRound && r.cfg.Reports && r.Starved() { // further answers cannot change the outcome
+	if r.roundCount == r.overdueRound && r.cfg.Reports && r.Starved() { // further answers cannot change the outcome
 		r.env.CancelTimer(r.timer)
 		r.timer = r.env.SetTimer(0, r.cfg.Timer, r.timestamp)
 	}

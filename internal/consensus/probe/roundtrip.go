@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// maxProbes is the maximum number of unanswered probes whose send times are kept.
-	maxProbes = 16
+	// maxUnansweredProbes is the maximum number of unanswered probes whose send times are kept.
+	maxUnansweredProbes = 16
 	// maxEstimateRatio is the maximum ratio of the estimate to the latest sample.
 	maxEstimateRatio = 8
-	// maxWaitRoundTrips is the number of round trips to which the option client_timeout_max (Config.Max) is raised on a
-	// slow network.
+	// maxWaitRoundTrips applies on a slow network: the option client_timeout_max (Config.Max) is raised to this many
+	// round trips.
 	maxWaitRoundTrips = 64
 )
 
@@ -44,7 +44,7 @@ func (t *rttEstimator) recordProbe(now protocols.Time, round uint32, n int) {
 	switch k := len(t.probes); {
 	case k == 0 || round <= t.probes[k-1].round:
 		t.probes, t.answeredRounds = t.probes[:0], append(t.answeredRounds[:0], make([]uint32, n)...)
-	case k == maxProbes: // replace the newest probe, because the oldest are answered first
+	case k == maxUnansweredProbes: // replace the newest probe, because the oldest are answered first
 		t.probes = t.probes[:k-1]
 	}
 	t.probes = append(t.probes, sentProbe{round, now})

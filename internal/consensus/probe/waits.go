@@ -65,7 +65,7 @@ func (w *waitTracker) recordServed(now protocols.Time, k protocols.RequestKey) {
 // requests that waited at least waited/maxWaitRatio.
 //
 // Only one in requestsPerWaitSample requests is certain to report its waiting time. The wait is therefore considered
-// normal if the counted requests make up at least half of that fraction of the recently served requests.
+// normal if at least one in 2*requestsPerWaitSample of the recently served requests was counted.
 func (w *waitTracker) isCommonWait(waited time.Duration) bool {
 	var similar uint64
 	for _, d := range &w.recentWaits {

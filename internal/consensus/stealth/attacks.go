@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package stealth holds generic attacks that try to stay undetected: they send only well-formed, authentic messages,
-// and mostly choose when to send them and to which nodes. The command "edgebft check" can run these attacks.
+// and misbehave mainly in when they send these messages and to which nodes. The command "edgebft check" can run these
+// attacks.
 package stealth
 
 import (

@@ -49,10 +49,10 @@ func (c *timedClient) Node(_ int, inner protocols.Node) protocols.Node {
 func (c *timedClient) Start(env protocols.Env, boot protocols.Boot) {
 	c.timerEnv = env.Sub("adversary")
 	c.Client.Start(env, boot)
-	c.schedule()
+	c.scheduleNextSend()
 }
 
-func (c *timedClient) schedule() {
+func (c *timedClient) scheduleNextSend() {
 	c.timerEnv.SetTimer(max(c.nextSendAt.Sub(c.timerEnv.Now()), 1), 0, 0)
 }
 
@@ -85,7 +85,7 @@ type timedEnv struct {
 	victims victimSet
 }
 
-func (e *timedEnv) Complete(protocols.Completion) { e.client.schedule() }
+func (e *timedEnv) Complete(protocols.Completion) { e.client.scheduleNextSend() }
 
 func (e *timedEnv) Sub(label string) protocols.Env {
 	return &timedEnv{Env: e.Env.Sub(label), client: e.client, victims: e.victims}

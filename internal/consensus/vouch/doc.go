@@ -4,6 +4,6 @@
 // fresh their state is (see package follow).
 //
 // A reader (a follower that may contact the replicas directly) sends CHALLENGE with a nonce. The replica waits until it
-// has executed every request that it had helped to commit by then, and answers with VOUCH: its signature over the
-// nonce, its epoch and its ledger position. Nothing is logged or ordered.
+// has executed every request that it had helped to commit before the CHALLENGE arrived, and answers with VOUCH: its
+// signature over the nonce, its epoch and its ledger position. Nothing is logged or ordered.
 package vouch

@@ -25,7 +25,7 @@ const (
 // Since is the version of the wire protocol that introduced CHALLENGE and VOUCH.
 const Since = 3
 
-const domain = "edgebft/vouch/v1"
+const domainSeparator = "edgebft/vouch/v1"
 
 // Challenge (CHALLENGE) asks a replica to sign its ledger position together with the nonce. The reply is a [Vouch].
 type Challenge struct{ Nonce protocols.Digest }
@@ -48,7 +48,7 @@ func (*Vouch) Tag() protocols.Tag { return TagVouch }
 
 // Statement returns the digest that a replica signs.
 func Statement(h protocols.Hasher, epoch, position uint64, nonce protocols.Digest) protocols.Digest {
-	b := binary.BigEndian.AppendUint64([]byte(domain), epoch)
+	b := binary.BigEndian.AppendUint64([]byte(domainSeparator), epoch)
 	return h.Digest(append(binary.BigEndian.AppendUint64(b, position), nonce[:]...))
 }
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package zoo describes protocols with an injected bug. Some bugs were published as part of a protocol and found later;
-// others were written for this project. Schedule exploration (package explore) must find them, as a measure of how well
-// it finds unknown bugs.
+// others were written for this project. Schedule exploration (package explore) must find these known bugs; its success
+// measures how well it would find unknown bugs.
 //
 // A [Mistake] wraps the correct protocol: the protocol's own code builds the replicas and clients, and a [Rule] then
 // changes the messages, records or state of a node. The protocol itself is unmodified. Rules that need unexported names

@@ -37,9 +37,9 @@ type Scheme struct {
 	provenKeys sync.Map // [PublicSize]byte to *curve.G2
 }
 
-// privateKey derives a private key from a seed. It derives twice as many bits as the key has, and reduces them modulo
-// the group order, so that the key is uniformly distributed.
-func privateKey(seed [32]byte) *curve.Scalar {
+// derivePrivateKey derives a private key from a seed. It derives twice as many bits as the key has, and reduces them
+// modulo the group order, so that the key is uniformly distributed.
+func derivePrivateKey(seed [32]byte) *curve.Scalar {
 	wide := sha512.Sum512(append([]byte("edgebft bls12-381"), seed[:]...))
 	k := new(curve.Scalar)
 	k.SetBytes(wide[:])
@@ -53,8 +53,8 @@ func sign(k *curve.Scalar, domain string, message []byte) []byte {
 	return p.BytesCompressed()
 }
 
-// decode decodes a signature. It rejects curve points outside the subgroup.
-func decode(p *curve.G1, signature []byte) bool {
+// decodeSignature decodes a signature. It rejects curve points outside the subgroup.
+func decodeSignature(p *curve.G1, signature []byte) bool {
 	return len(signature) == SignatureSize && p.SetBytes(signature) == nil
 }
 
@@ -62,7 +62,7 @@ func decode(p *curve.G1, signature []byte) bool {
 // element would be a valid signature of every message.
 func verify(key *curve.G2, domain string, message, signature []byte) bool {
 	var s, h curve.G1
-	if key.IsIdentity() || !decode(&s, signature) || s.IsIdentity() {
+	if key.IsIdentity() || !decodeSignature(&s, signature) || s.IsIdentity() {
 		return false
 	}
 	h.Hash(message, []byte(domain))
@@ -71,7 +71,7 @@ func verify(key *curve.G2, domain string, message, signature []byte) bool {
 
 // Public returns the public key of a seed, followed by the proof of possession.
 func (*Scheme) Public(seed [32]byte) []byte {
-	k := privateKey(seed)
+	k := derivePrivateKey(seed)
 	var p curve.G2
 	p.ScalarMult(k, curve.G2Generator())
 	key := p.BytesCompressed()
@@ -80,7 +80,7 @@ func (*Scheme) Public(seed [32]byte) []byte {
 
 // Sign signs a message.
 func (*Scheme) Sign(seed [32]byte, message []byte) []byte {
-	return sign(privateKey(seed), signatureDomain, message)
+	return sign(derivePrivateKey(seed), signatureDomain, message)
 }
 
 // Add returns the aggregate of the signatures, or nil if any of them is malformed.
@@ -88,7 +88,7 @@ func (*Scheme) Add(signatures [][]byte) []byte {
 	var sum, p curve.G1
 	sum.SetIdentity()
 	for _, s := range signatures {
-		if !decode(&p, s) {
+		if !decodeSignature(&p, s) {
 			return nil
 		}
 		sum.Add(&sum, &p)

@@ -24,7 +24,7 @@ func TestRogueKeyIsRejected(t *testing.T) {
 	require.True(t, verify(both, signatureDomain, message, forged), "without proofs the forgery works")
 
 	key := rogue.BytesCompressed()
-	for _, proof := range [][]byte{nil, own[keySize:], victim[keySize:], sign(privateKey(attacker), proofDomain, key)} {
+	for _, proof := range [][]byte{nil, own[keySize:], victim[keySize:], sign(derivePrivateKey(attacker), proofDomain, key)} {
 		require.False(t, s.Verify([][]byte{victim, slices.Concat(key, proof)}, message, forged))
 	}
 }

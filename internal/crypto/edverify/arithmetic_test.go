@@ -38,7 +38,7 @@ func FuzzArithmetic(f *testing.F) {
 		k, err := edwards25519.NewScalar().SetUniformBytes(wide[:])
 		require.NoError(t, err)
 		want := [32]byte(p.ScalarMult(k, p).Bytes())
-		for _, shape := range [][2]uint{{keyWindow, scalarBits}, {keyWindow, largeTableSpan}, {baseWindow, largeTableSpan}} {
+		for _, shape := range [][2]uint{{keyWindowBits, scalarBits}, {keyWindowBits, largeTableSpan}, {baseWindowBits, largeTableSpan}} {
 			var s sum
 			s.addProduct(k, newTables([]point{d[0].point()}, shape[0], shape[1])[0], 0)
 			require.Equal(t, want, encode(s.evaluate()), shape)

@@ -12,9 +12,9 @@
 // were crafted with points of small order.
 //
 // A batch is valid if a randomly weighted sum of its equations holds. The sum needs one series of doublings for all
-// signatures, 24 additions for each R (see weight) and about 36 for each distinct key. If the summed equation does not
-// hold, bisection finds the invalid signatures. It evaluates one further sum for each split, so even a batch of
-// forgeries needs no more sums than it has signatures.
+// signatures, 24 point additions for each R (see the type weight) and about 36 for each distinct key. If the summed
+// equation does not hold, bisection finds the invalid signatures. It evaluates one further sum for each split, so even
+// a batch of forgeries needs no more sums than it has signatures.
 //
 // All inputs are public, and nothing here runs in constant time. Field and scalar arithmetic come from libraries.
 package edverify

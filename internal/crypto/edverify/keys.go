@@ -11,17 +11,17 @@ import (
 type key struct {
 	decoding
 	table atomic.Pointer[table]
-	// singleVerifications counts the signatures that were verified outside a batch.
-	singleVerifications atomic.Uint32
+	// unbatchedVerifyCount counts the signatures that were verified outside a batch.
+	unbatchedVerifyCount atomic.Uint32
 }
 
 const (
 	// largeTableThreshold is the number of unbatched verifications after which a key gets a larger, faster table (see
 	// largeTableSpan). Building that table costs about as much as the table saves in three verifications.
 	largeTableThreshold = 8
-	// maxMultiples is the maximum number of precomputed points in each generation of the cache. It allows 2,048 keys
-	// with tables of the default size, and bounds the whole cache to about 9 MB.
-	maxMultiples = 1 << 15
+	// maxPointsPerGeneration is the maximum number of precomputed points in each generation of the cache. It allows 2,048
+	// keys with tables of the default size, and bounds the whole cache to about 9 MB.
+	maxPointsPerGeneration = 1 << 15
 )
 
 // keyCache keeps recently used public keys in two generations. Each use moves a key to the young generation. When the
@@ -57,7 +57,7 @@ func (c *keyCache) put(k *key, t *table) {
 
 func (c *keyCache) insert(k *key) {
 	size := len(k.table.Load().multiples)
-	if c.young == nil || c.youngPointCount+size > maxMultiples {
+	if c.young == nil || c.youngPointCount+size > maxPointsPerGeneration {
 		c.old, c.young, c.youngPointCount = c.young, make(map[[32]byte]*key), 0
 	}
 	c.young[k.bytes] = k
@@ -89,7 +89,7 @@ func (c *keyCache) lookup(dst []*key, claims []Claim) []*key {
 			points, valid = append(points, k.point()), append(valid, k)
 		}
 	}
-	for i, t := range newTables(points, keyWindow, scalarBits) {
+	for i, t := range newTables(points, keyWindowBits, scalarBits) {
 		c.put(valid[i], t)
 	}
 	return dst
@@ -97,8 +97,8 @@ func (c *keyCache) lookup(dst []*key, claims []Claim) []*key {
 
 // tableForSingleVerify returns the table for a verification outside a batch.
 func (c *keyCache) tableForSingleVerify(k *key) *table {
-	if k.singleVerifications.Add(1) == largeTableThreshold {
-		c.put(k, newTables([]point{k.point()}, keyWindow, largeTableSpan)[0])
+	if k.unbatchedVerifyCount.Add(1) == largeTableThreshold {
+		c.put(k, newTables([]point{k.point()}, keyWindowBits, largeTableSpan)[0])
 	}
 	return k.table.Load()
 }

@@ -111,8 +111,8 @@ func hasSmallOrder(p point) bool {
 	return equal(&p.x, &zero) && equal(&p.y, &p.z)
 }
 
-// normalize converts points to addends with a single inversion.
-func normalize(dst []addend, points []point) {
+// toAddends converts points to addends with a single inversion.
+func toAddends(dst []addend, points []point) {
 	product := one
 	for i := range points {
 		dst[i].product = product // product of the earlier denominators

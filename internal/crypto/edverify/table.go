@@ -18,7 +18,7 @@ type table struct {
 const (
 	scalarBits = 256
 	// The window widths in bits. A public key's table has 16 multiples per row, and the base point's table has 64.
-	keyWindow, baseWindow = 6, 8
+	keyWindowBits, baseWindowBits = 6, 8
 	// largeTableSpan is the span of a table with eight rows, which needs fewer doublings. The extra rows speed up only
 	// unbatched verification, because the signatures of a batch already share their doublings.
 	largeTableSpan = 32
@@ -47,7 +47,7 @@ func newTables(points []point, window, span uint) []*table {
 		}
 	}
 	all := make([]addend, len(multiples))
-	normalize(all, multiples)
+	toAddends(all, multiples)
 	tables := make([]*table, len(points))
 	for i := range tables { // copied, so that one cached table does not keep the others alive
 		tables[i] = &table{window, span, append([]addend(nil), all[i*size:][:size]...)}
@@ -59,5 +59,5 @@ func newTables(points []point, window, span uint) []*table {
 var baseTable = sync.OnceValue(func() *table {
 	b := []decoding{{bytes: [32]byte(edwards25519.NewGeneratorPoint().Bytes())}}
 	decode(b)
-	return newTables([]point{b[0].point()}, baseWindow, largeTableSpan)[0]
+	return newTables([]point{b[0].point()}, baseWindowBits, largeTableSpan)[0]
 })

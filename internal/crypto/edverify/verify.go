@@ -35,8 +35,8 @@ func Verify(c Claim) bool { return len(VerifyAll([]Claim{c})) == 0 }
 
 // VerifyAll returns the indexes of the invalid signatures in ascending order. It is safe for concurrent use.
 func VerifyAll(claims []Claim) (invalid []int) {
-	v := verifiers.Get().(*verifier)
-	defer verifiers.Put(v)
+	v := verifierPool.Get().(*verifier)
+	defer verifierPool.Put(v)
 	batches := (len(claims) + MaxBatch - 1) / MaxBatch
 	for b := range batches {
 		from, to := b*len(claims)/batches, (b+1)*len(claims)/batches
@@ -60,7 +60,7 @@ type verifier struct {
 	valid       [MaxBatch]bool
 }
 
-var verifiers = sync.Pool{New: func() any { return newVerifier() }}
+var verifierPool = sync.Pool{New: func() any { return newVerifier() }}
 
 func newVerifier() *verifier {
 	var seed [32]byte
@@ -71,11 +71,11 @@ func newVerifier() *verifier {
 // equation is the verification equation of one signature, [s]B = R + [k]A. In a batch, s and k are multiplied by the
 // equation's random weight.
 type equation struct {
-	index  int // index of the claim
-	a      *key
-	r      addend
-	s, k   edwards25519.Scalar
-	weight weight
+	claimIndex int // index of the claim
+	a          *key
+	r          addend
+	s, k       edwards25519.Scalar
+	weight     weight
 }
 
 // parse sets s and k, and reports whether the claim is well formed apart from R.
@@ -102,7 +102,7 @@ func (v *verifier) verify(claims []Claim) []bool {
 	v.keys = cache.lookup(v.keys[:0], claims)
 	v.equations, v.nonces = slices.Grow(v.equations[:0], len(claims)), v.nonces[:0]
 	for i := range claims {
-		c, e := &claims[i], equation{index: i, a: v.keys[i]}
+		c, e := &claims[i], equation{claimIndex: i, a: v.keys[i]}
 		switch {
 		case !e.parse(c):
 		case c.Cofactored:
@@ -118,10 +118,10 @@ func (v *verifier) verify(claims []Claim) []bool {
 		if !r.onCurve {
 			continue
 		}
-		if e.r.set(&r.x, &r.y); claims[e.index].Suspect || len(v.equations) < MinBatch {
+		if e.r.set(&r.x, &r.y); claims[e.claimIndex].Suspect || len(v.equations) < MinBatch {
 			p := v.expectedNonce(e)
 			p.accumulate(&e.r, 1)
-			v.valid[e.index] = hasSmallOrder(p)
+			v.valid[e.claimIndex] = hasSmallOrder(p)
 			continue
 		}
 		z := e.weight.draw(v.random)
@@ -154,7 +154,7 @@ func (v *verifier) residue(batch []equation) point {
 		v.sum.addWeighted(&e.weight, &e.r)
 	}
 	for a, k := range v.scalarByKey {
-		firstRow := table{keyWindow, scalarBits, a.table.Load().multiples[:1<<(keyWindow-2)]}
+		firstRow := table{keyWindowBits, scalarBits, a.table.Load().multiples[:1<<(keyWindowBits-2)]}
 		v.sum.prefetch(&firstRow)
 		v.sum.addProduct(&k, &firstRow, 0)
 	}
@@ -169,7 +169,7 @@ func (v *verifier) residue(batch []equation) point {
 func (v *verifier) bisect(batch []equation, residue point) {
 	if hasSmallOrder(residue) {
 		for i := range batch {
-			v.valid[batch[i].index] = true
+			v.valid[batch[i].claimIndex] = true
 		}
 	} else if half := len(batch) / 2; half > 0 {
 		first := v.residue(batch[:half])

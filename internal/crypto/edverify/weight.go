@@ -14,7 +14,7 @@ import (
 //
 // An integer has only one such form, and all weights are within ±2^251, less than half the group order. So the
 // C(weightSlots, weightDigits) * 2^weightDigits > 2^131 weights are distinct scalars. If a batch contains an invalid
-// equation, at most one of these weights for that equation lets the batch pass.
+// equation, the batch passes for at most one choice of that equation's weight.
 type weight struct {
 	positions [weightDigits]uint8
 	signs     uint32 // bit i is 1 if digit i is negative

@@ -2,9 +2,9 @@
 
 // Package audit checks the invariants on money across all ledgers of a simulated federation.
 //
-// For each audited ledger, a [Ledger] keeps independent accounting records ("books"). It derives them from the final
-// transactions and their results, and compares them with the ledger's actual state. The [Auditor] then checks that the
-// hub's books agree with each site's books.
+// For each audited ledger, a [Ledger] keeps independent accounting records ("books"). It derives them from the
+// finalized transactions and their results, and compares them with the ledger's actual state. The [Auditor] then checks
+// that the hub's books agree with each site's books.
 //
 // The books store a packet only while it is in flight. To stay independent, this package uses none of the hash, proof
 // or routing functions of the code that it checks.
@@ -55,7 +55,7 @@ type Counts struct{ Sent, Credited, Refunded, Unclaimed int }
 
 // paymentID identifies the transaction that sent a payment.
 type paymentID struct {
-	chain          uint32
+	senderChainID  uint32
 	account, nonce uint64
 }
 
@@ -83,7 +83,7 @@ func New() *Auditor {
 // Add registers a ledger for auditing. The ledger must not have sent or received a packet yet.
 func (a *Auditor) Add(s *market.State) *Ledger {
 	l := newLedger(s)
-	a.ledgers, a.ledgersByChain[l.chain] = append(a.ledgers, l), l
+	a.ledgers, a.ledgersByChain[l.chainID] = append(a.ledgers, l), l
 	return l
 }
 
@@ -91,8 +91,9 @@ func (a *Auditor) Add(s *market.State) *Ledger {
 // still requires that the site spends at most its backing, and does not affect payments between other ledgers.
 func (a *Auditor) Distrust(chain uint32) { a.byzantineChains[chain] = true }
 
-// Check returns the first violation so far, or nil. Before the call, each ledger must have recorded every state that it
-// has proved to a peer. If a ledger has missed a transaction (see [Ledger.Gap]), the checks across ledgers are skipped.
+// Check returns the first violation so far, or nil. Before the call, each ledger's books must be up to date with every
+// state that the ledger has proved to a peer. If a ledger has missed a transaction (see [Ledger.Gap]), the checks
+// across ledgers are skipped.
 func (a *Auditor) Check() *Violation {
 	if a.firstViolation() == nil && a.Complete() {
 		for _, pass := range []func(*Ledger){a.crossCheckPeerBooks, a.trackNewPayments, a.trackEndedPayments} {
@@ -149,7 +150,7 @@ func (a *Auditor) Pending() (payments int) {
 func (a *Auditor) Unacknowledged() (packets int) {
 	for _, l := range a.ledgers {
 		for _, p := range l.peers {
-			if a.areBothCorrect(l.chain, p.chain) && !p.frozen && !a.counterpartBooks(l, p).frozen {
+			if a.areBothCorrect(l.chainID, p.peerChainID) && !p.frozen && !a.counterpartBooks(l, p).frozen {
 				packets += int(p.sent.count - p.ackedCount)
 			}
 		}
@@ -171,31 +172,31 @@ func (a *Auditor) areBothCorrect(x, y uint32) bool {
 // counterpartBooks returns the books that the peer p keeps about the ledger l. Those books are empty if p has not
 // registered l as its peer.
 func (a *Auditor) counterpartBooks(l *Ledger, p *peerBooks) *peerBooks {
-	if other := a.ledgersByChain[p.chain]; other != nil && other.peersByChain[l.chain] != nil {
-		return other.peersByChain[l.chain]
+	if other := a.ledgersByChain[p.peerChainID]; other != nil && other.peersByChain[l.chainID] != nil {
+		return other.peersByChain[l.chainID]
 	}
 	return new(peerBooks)
 }
 
 func (a *Auditor) crossCheckPeerBooks(l *Ledger) {
 	for _, p := range l.peers {
-		if !a.areBothCorrect(l.chain, p.chain) {
+		if !a.areBothCorrect(l.chainID, p.peerChainID) {
 			p.sent.unmatchedPackets, p.received.unmatchedPackets = nil, nil
 			continue
 		}
 		q := a.counterpartBooks(l, p)
 		matchPackets(l, p, q)
 		if p.ackedCount > q.received.count {
-			l.fail(Prefix, "%d packets to chain %d are deleted, but it has taken only %d", p.ackedCount, p.chain,
+			l.recordViolation(Prefix, "%d packets to chain %d are deleted, but it has taken only %d", p.ackedCount, p.peerChainID,
 				q.received.count)
 		}
 		if p.frozen && !p.frozenByAdmins && !q.frozenByAdmins {
-			l.fail(Freeze, "a delivery froze chain %d, which is correct", p.chain)
+			l.recordViolation(Freeze, "a delivery froze chain %d, which is correct", p.peerChainID)
 		}
 		if p == l.hub && q.terms == p.terms && !q.frozen {
 			inFlight := p.sent.amount - q.received.amount + q.sent.amount - p.received.amount
-			if q.backing != l.money+inFlight {
-				l.fail(Backing, "the site has %d and %d in flight, but its backing is %d", l.money, inFlight, q.backing)
+			if q.backing != l.totalMoney+inFlight {
+				l.recordViolation(Backing, "the site has %d and %d in flight, but its backing is %d", l.totalMoney, inFlight, q.backing)
 			}
 		}
 	}
@@ -207,13 +208,13 @@ func matchPackets(l *Ledger, receiver, sender *peerBooks) {
 	number := receiver.received.count - uint64(len(receiver.received.unmatchedPackets))
 	for _, taken := range receiver.received.unmatchedPackets {
 		if number++; len(sender.sent.unmatchedPackets) == 0 {
-			l.fail(Prefix, "took packet %d from chain %d, which has sent only %d: %s",
-				number, receiver.chain, sender.sent.count, describePacket(&taken))
+			l.recordViolation(Prefix, "took packet %d from chain %d, which has sent only %d: %s",
+				number, receiver.peerChainID, sender.sent.count, describePacket(&taken))
 			return
 		}
 		if sent := &sender.sent.unmatchedPackets[0]; taken != *sent {
-			l.fail(Prefix, "packet %d from chain %d is %s, but was taken as %s",
-				number, receiver.chain, describePacket(sent), describePacket(&taken))
+			l.recordViolation(Prefix, "packet %d from chain %d is %s, but was taken as %s",
+				number, receiver.peerChainID, describePacket(sent), describePacket(&taken))
 		}
 		sender.sent.unmatchedPackets = sender.sent.unmatchedPackets[1:]
 	}
@@ -237,7 +238,7 @@ func (a *Auditor) trackEndedPayments(l *Ledger) {
 			continue
 		}
 		if !a.pendingPayments[idOf(&r.Packet)] {
-			l.fail(Payment, "%s has ended before, or was never sent", describePacket(&r.Packet))
+			l.recordViolation(Payment, "%s has ended before, or was never sent", describePacket(&r.Packet))
 		}
 		delete(a.pendingPayments, idOf(&r.Packet))
 		route := [2]uint32{r.From, r.To}

@@ -20,19 +20,19 @@ func (l *Ledger) onTransaction(tx, result []byte) bool {
 	if err != nil || market.CodeOf(result).Refused() {
 		return false
 	}
-	if l.expectedChanges[x.Sender] -= uint64(x.Fee); market.CodeOf(result) != market.OK {
+	if l.expectedBalanceChanges[x.Sender] -= uint64(x.Fee); market.CodeOf(result) != market.OK {
 		return true
 	}
 	switch t := payload.(type) {
 	case *market.SiteOpen:
-		if t.Hub == l.chain {
-			l.expectedChanges[x.Sender] -= l.openPeer(t.Site).backing
+		if t.Hub == l.chainID {
+			l.expectedBalanceChanges[x.Sender] -= l.openPeer(t.Site).backing
 		} else {
 			l.openPeer(t.Hub)
 		}
 	case *market.RemoteTransfer:
 		l.onSend(federation.Packet{
-			Kind: federation.Payment, From: l.chain, Account: x.Sender, Nonce: x.Nonce,
+			Kind: federation.Payment, From: l.chainID, Account: x.Sender, Nonce: x.Nonce,
 			To: t.Chain, Key: t.Key, Amount: t.Amount,
 		})
 	case *market.PeerFreeze:
@@ -49,7 +49,7 @@ func (l *Ledger) onTransaction(tx, result []byte) bool {
 func (l *Ledger) touchPeer(chain uint32) *peerBooks {
 	p := l.peersByChain[chain]
 	if p == nil {
-		l.fail(Payment, "transaction %d succeeded for chain %d, which is not a peer", l.position, chain)
+		l.recordViolation(Payment, "transaction %d succeeded for chain %d, which is not a peer", l.position, chain)
 		return new(peerBooks)
 	}
 	l.touchedPeers = append(l.touchedPeers, p)
@@ -57,7 +57,7 @@ func (l *Ledger) touchPeer(chain uint32) *peerBooks {
 }
 
 func (l *Ledger) openPeer(chain uint32) *peerBooks {
-	p := &peerBooks{chain: chain, terms: l.peerRow(chain).Terms}
+	p := &peerBooks{peerChainID: chain, terms: l.peerRow(chain).Terms}
 	if p.terms.Hub.Chain == chain {
 		l.hub = p
 	} else {
@@ -75,17 +75,17 @@ func (l *Ledger) onPayout(t *market.UnclaimedPay) {
 	}
 	p := l.touchPeer(t.Peer)
 	if t.Amount > p.unclaimed {
-		l.fail(Money, "paid out %d for chain %d, which has %d unclaimed", t.Amount, t.Peer, p.unclaimed)
+		l.recordViolation(Money, "paid out %d for chain %d, which has %d unclaimed", t.Amount, t.Peer, p.unclaimed)
 	}
 	p.unclaimed -= t.Amount
-	l.expectedChanges[t.To] += t.Amount
+	l.expectedBalanceChanges[t.To] += t.Amount
 }
 
 func (l *Ledger) onSend(packet federation.Packet) {
 	if !l.bookOutgoing(cmp.Or(l.hub, l.peersByChain[packet.To]), packet) {
-		l.fail(Payment, "%s was accepted for an unknown, frozen or full stream", describePacket(&packet))
+		l.recordViolation(Payment, "%s was accepted for an unknown, frozen or full stream", describePacket(&packet))
 	}
-	l.expectedChanges[packet.Account] -= packet.Amount
+	l.expectedBalanceChanges[packet.Account] -= packet.Amount
 	l.newPayments = append(l.newPayments, packet)
 }
 
@@ -99,14 +99,14 @@ func (l *Ledger) bookOutgoing(to *peerBooks, packet federation.Packet) bool {
 	if to == nil || to.frozen || to.sent.count-to.ackedCount >= windows*uint64(to.terms.Window) {
 		return false
 	}
-	if l.touchPeer(to.chain).sent.add(packet); to == l.hub {
-		l.money -= packet.Amount
+	if l.touchPeer(to.peerChainID).sent.add(packet); to == l.hub {
+		l.totalMoney -= packet.Amount
 	} else {
 		to.backing += packet.Amount
 	}
-	row := l.lastState.Federation().Row(federation.RowKey{Pair: l.peerKey(to.chain), Number: to.sent.count})
+	row := l.lastState.Federation().Row(federation.RowKey{Pair: l.peerKey(to.peerChainID), Number: to.sent.count})
 	if row == nil || row.Packet != packet {
-		l.fail(Payment, "packet %d to chain %d is not %s", to.sent.count, to.chain, describePacket(&packet))
+		l.recordViolation(Payment, "packet %d to chain %d is not %s", to.sent.count, to.peerChainID, describePacket(&packet))
 	}
 	return true
 }
@@ -119,22 +119,22 @@ func (l *Ledger) onRelayed(op, result []byte) {
 	}
 	p := l.touchPeer(d.Receiver.Remote)
 	if p.frozen {
-		l.fail(Freeze, "accepted a delivery from chain %d, which is frozen", p.chain)
+		l.recordViolation(Freeze, "accepted a delivery from chain %d, which is frozen", p.peerChainID)
 	}
 	if p.ackedCount = max(p.ackedCount, d.Sender.In.Count); p.ackedCount > p.sent.count {
-		l.fail(Prefix, "chain %d acknowledged %d of %d packets", p.chain, p.ackedCount, p.sent.count)
+		l.recordViolation(Prefix, "chain %d acknowledged %d of %d packets", p.peerChainID, p.ackedCount, p.sent.count)
 	}
 	for _, r := range federation.Receipts(op, result[2:]) {
 		l.bookIncoming(p, r)
 	}
-	if l.violation == nil && l.peerRow(p.chain).Frozen {
+	if l.violation == nil && l.peerRow(p.peerChainID).Frozen {
 		p.freeze()
 	}
 }
 
 func (l *Ledger) bookIncoming(from *peerBooks, r federation.Receipt) {
 	if from.received.add(r.Packet); r.Number != from.received.count {
-		l.fail(Prefix, "took packet %d from chain %d when packet %d was next", r.Number, from.chain, from.received.count)
+		l.recordViolation(Prefix, "took packet %d from chain %d when packet %d was next", r.Number, from.peerChainID, from.received.count)
 	}
 	route, source := l.routePayment, r.From
 	if r.Kind != federation.Payment {
@@ -142,17 +142,17 @@ func (l *Ledger) bookIncoming(from *peerBooks, r federation.Receipt) {
 	}
 	switch {
 	case from == l.hub:
-		l.money += r.Amount
+		l.totalMoney += r.Amount
 	case r.Amount > from.backing:
-		l.fail(Backing, "chain %d has a backing of %d, but handed over %s", from.chain, from.backing,
+		l.recordViolation(Backing, "chain %d has a backing of %d, but handed over %s", from.peerChainID, from.backing,
 			describePacket(&r.Packet))
-	case source != from.chain:
-		l.fail(Payment, "chain %d handed over %s in the name of another ledger", from.chain, describePacket(&r.Packet))
+	case source != from.peerChainID:
+		l.recordViolation(Payment, "chain %d handed over %s in the name of another ledger", from.peerChainID, describePacket(&r.Packet))
 	default:
 		from.backing -= r.Amount
 	}
 	if due := route(from, r.Packet); due != r.Outcome {
-		l.fail(Payment, "%s has outcome %d instead of %d", describePacket(&r.Packet), r.Outcome, due)
+		l.recordViolation(Payment, "%s has outcome %d instead of %d", describePacket(&r.Packet), r.Outcome, due)
 	}
 	if r.Outcome != federation.Forwarded && r.Outcome != federation.Returned {
 		l.endedPayments = append(l.endedPayments, r)
@@ -163,10 +163,10 @@ func (l *Ledger) bookIncoming(from *peerBooks, r federation.Receipt) {
 func (l *Ledger) routePayment(from *peerBooks, p federation.Packet) federation.Outcome {
 	recipient, next := l.lastState.AccountOf(p.Key), l.peersByChain[p.To]
 	switch {
-	case p.To == l.chain && recipient != 0:
-		l.expectedChanges[recipient] += p.Amount
+	case p.To == l.chainID && recipient != 0:
+		l.expectedBalanceChanges[recipient] += p.Amount
 		return federation.Credited
-	case p.To == l.chain:
+	case p.To == l.chainID:
 		p.Kind = federation.ReturnUnknownKey
 	case l.bookOutgoing(next, p):
 		return federation.Forwarded
@@ -187,13 +187,13 @@ func (l *Ledger) routePayment(from *peerBooks, p federation.Packet) federation.O
 // routeReturn records the arrival of a returned payment in the auditor's books. Its result is the outcome that the
 // ledger must produce.
 func (l *Ledger) routeReturn(from *peerBooks, p federation.Packet) federation.Outcome {
-	if _, exists := l.lastState.Account(p.Account); exists && p.From == l.chain {
-		l.expectedChanges[p.Account] += p.Amount
+	if _, exists := l.lastState.Account(p.Account); exists && p.From == l.chainID {
+		l.expectedBalanceChanges[p.Account] += p.Amount
 		return federation.Refunded
 	}
 	if l.bookOutgoing(l.peersByChain[p.From], p) {
 		return federation.Forwarded
 	}
-	l.touchPeer(cmp.Or(l.peersByChain[p.From], from).chain).unclaimed += p.Amount
+	l.touchPeer(cmp.Or(l.peersByChain[p.From], from).peerChainID).unclaimed += p.Amount
 	return federation.LeftUnclaimed
 }

@@ -13,19 +13,19 @@ import (
 // Ledger holds the auditor's independent bookkeeping for one ledger. Record may be called concurrently on different
 // Ledgers.
 type Ledger struct {
-	chain uint32
-	// lastState is the state in which the last transaction was recorded, and position is that transaction's position.
+	chainID uint32
+	// lastState is the state that executed the last recorded transaction, and position is that transaction's position.
 	// highestSeenPosition also covers the transactions that Record has skipped.
 	lastState                     *market.State
 	position, highestSeenPosition uint64
 
-	money        uint64 // total money, including collateral held for sites and unclaimed money
+	totalMoney   uint64 // total money, including collateral held for sites and unclaimed money
 	peers        []*peerBooks
 	peersByChain map[uint32]*peerBooks
 	hub          *peerBooks // nil unless the ledger is a site
 
-	expectedChanges map[uint64]uint64 // by account: the balance change, modulo 2^64, of the current transaction
-	touchedPeers    []*peerBooks      // the peers that the current transaction changes
+	expectedBalanceChanges map[uint64]uint64 // by account: the balance change, modulo 2^64, of the current transaction
+	touchedPeers           []*peerBooks      // the peers that the current transaction changes
 
 	newPayments   []federation.Packet // payments sent since the last call of Auditor.Check
 	endedPayments []federation.Receipt
@@ -34,7 +34,7 @@ type Ledger struct {
 
 // peerBooks holds a ledger's books about its hub, or about one of its sites.
 type peerBooks struct {
-	chain                  uint32
+	peerChainID            uint32
 	terms                  federation.Terms
 	sent, received         stream
 	ackedCount             uint64
@@ -53,8 +53,8 @@ func (s *stream) add(p federation.Packet) {
 
 func newLedger(s *market.State) *Ledger {
 	l := &Ledger{
-		chain: s.Chain(), lastState: s, position: s.Position(), money: s.Federation().GenesisSupply(),
-		peersByChain: make(map[uint32]*peerBooks), expectedChanges: make(map[uint64]uint64),
+		chainID: s.Chain(), lastState: s, position: s.Position(), totalMoney: s.Federation().GenesisSupply(),
+		peersByChain: make(map[uint32]*peerBooks), expectedBalanceChanges: make(map[uint64]uint64),
 	}
 	for _, k := range s.Federation().Peers() {
 		l.openPeer(k.Remote)
@@ -100,14 +100,14 @@ func (w auditedState) Apply(op []byte, verify protocols.Verify) []byte {
 	return w.ApplyEach(op, verify, func(tx, result []byte) { w.books.Record(w.State, tx, result) })
 }
 
-func (l *Ledger) fail(invariant, format string, args ...any) {
+func (l *Ledger) recordViolation(invariant, format string, args ...any) {
 	if l.violation == nil {
-		l.violation = &Violation{invariant, l.chain, fmt.Sprintf(format, args...)}
+		l.violation = &Violation{invariant, l.chainID, fmt.Sprintf(format, args...)}
 	}
 }
 
 func (l *Ledger) peerKey(peer uint32) federation.Pair {
-	return federation.Pair{Local: l.chain, Remote: peer}
+	return federation.Pair{Local: l.chainID, Remote: peer}
 }
 
 func (l *Ledger) peerRow(peer uint32) *federation.Peer {
@@ -116,20 +116,20 @@ func (l *Ledger) peerRow(peer uint32) *federation.Peer {
 
 func (l *Ledger) checkBalances() {
 	l.lastState.LastChanges(&market.Watcher{Account: func(id uint64, before, now *market.Account) {
-		if before != nil && now.Balance != before.Balance+l.expectedChanges[id] {
-			l.fail(Payment, "transaction %d changed the balance of account %d by %d instead of %d",
-				l.position, id, int64(now.Balance-before.Balance), int64(l.expectedChanges[id]))
+		if before != nil && now.Balance != before.Balance+l.expectedBalanceChanges[id] {
+			l.recordViolation(Payment, "transaction %d changed the balance of account %d by %d instead of %d",
+				l.position, id, int64(now.Balance-before.Balance), int64(l.expectedBalanceChanges[id]))
 		}
-		delete(l.expectedChanges, id)
+		delete(l.expectedBalanceChanges, id)
 	}})
-	if len(l.expectedChanges) > 0 {
-		l.fail(Payment, "transaction %d left %d balances unchanged that it had to change", l.position,
-			len(l.expectedChanges))
+	if len(l.expectedBalanceChanges) > 0 {
+		l.recordViolation(Payment, "transaction %d left %d balances unchanged that it had to change", l.position,
+			len(l.expectedBalanceChanges))
 	}
 }
 
 func (l *Ledger) checkPeerEntry(p *peerBooks) {
-	row := l.peerRow(p.chain)
+	row := l.peerRow(p.peerChainID)
 	for _, field := range []struct {
 		invariant, name string
 		stored, booked  uint64
@@ -140,15 +140,15 @@ func (l *Ledger) checkPeerEntry(p *peerBooks) {
 		{Money, "money sent to", row.Out.Amount, p.sent.amount},
 		{Money, "money taken from", row.In.Amount, p.received.amount},
 		{Money, "unclaimed money of", row.Unclaimed, p.unclaimed},
-		{Backing, "backing of", row.Backing(l.peerKey(p.chain)), p.backing},
+		{Backing, "backing of", row.Backing(l.peerKey(p.peerChainID)), p.backing},
 	} {
 		if field.stored != field.booked {
-			l.fail(field.invariant, "%s chain %d: the state has %d, but the transactions give %d",
-				field.name, p.chain, field.stored, field.booked)
+			l.recordViolation(field.invariant, "%s chain %d: the state has %d, but the transactions give %d",
+				field.name, p.peerChainID, field.stored, field.booked)
 		}
 	}
 	if row.Frozen != p.frozen {
-		l.fail(Freeze, "the frozen flag of chain %d is %t without a cause", p.chain, row.Frozen)
+		l.recordViolation(Freeze, "the frozen flag of chain %d is %t without a cause", p.peerChainID, row.Frozen)
 	}
 }
 
@@ -165,7 +165,7 @@ func (l *Ledger) checkMoney() {
 		l.checkPeerEntry(p)
 		sum += p.backing + p.unclaimed
 	}
-	if sum != l.money {
-		l.fail(Money, "accounts, pots and backings hold %d, but the transactions give %d", sum, l.money)
+	if sum != l.totalMoney {
+		l.recordViolation(Money, "accounts, pots and backings hold %d, but the transactions give %d", sum, l.totalMoney)
 	}
 }

@@ -58,8 +58,8 @@ func skipsGap(a *deliveryAttempt) bool {
 }
 
 // ignoresChainIDs is a bug that accepts a delivery addressed to another site. It verifies the delivery as that other
-// site would. This simulates an implementation that omits the chain ids from the hash chain, the [federation.Terms] and
-// the state's keys.
+// site would. The bug simulates an implementation that omits the chain ids from the hash chain, the [federation.Terms]
+// and the state's keys.
 func ignoresChainIDs(a *deliveryAttempt) bool {
 	d := *a.Delivery
 	d.Receiver.Local = d.Sender.Terms.Site.Chain
@@ -111,16 +111,16 @@ func (a *deliveryAttempt) isCertified() bool {
 // passesCorrectRules reports whether the bug-free validation accepts delivery d. row is the receiver's entry for the
 // sender.
 func (a *deliveryAttempt) passesCorrectRules(d *federation.Delivery, row *federation.Peer) bool {
-	_, err := federation.Verify(receiverView{chain: d.Receiver.Local, row: row}, d.Encode(), a.verify)
+	_, err := federation.Verify(receiverView{chainID: d.Receiver.Local, row: row}, d.Encode(), a.verify)
 	return err == nil
 }
 
 // receiverView is the part of a state that federation.Verify reads.
 type receiverView struct {
 	federation.View
-	chain uint32
-	row   *federation.Peer
+	chainID uint32
+	row     *federation.Peer
 }
 
-func (r receiverView) Chain() uint32                         { return r.chain }
+func (r receiverView) Chain() uint32                         { return r.chainID }
 func (r receiverView) Peer(federation.Pair) *federation.Peer { return r.row }

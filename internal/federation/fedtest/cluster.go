@@ -25,11 +25,11 @@ const membersPerEpoch = 4
 // ring.App() to verify the cluster's signatures.
 func NewCluster(ring *auth.Ring) *Cluster {
 	c := &Cluster{ring: ring}
-	c.epochs = relay.Source{Cluster: ring.Cluster(), Founding: c.record(0)}
+	c.epochs = relay.Source{Cluster: ring.Cluster(), Founding: c.newRecord(0)}
 	return c
 }
 
-func (c *Cluster) record(number uint64) *epoch.Record {
+func (c *Cluster) newRecord(number uint64) *epoch.Record {
 	r := &epoch.Record{Epoch: number, F: 1, Model: uint8(protocols.Byzantine)}
 	for i := range uint64(membersPerEpoch) {
 		id := protocols.NodeID(number + i)
@@ -47,13 +47,13 @@ func (c *Cluster) Validators() federation.Validators { return c.epochs.Validator
 
 // Reconfigure replaces the oldest validator.
 func (c *Cluster) Reconfigure() {
-	link := forge.Keys(c.ring.Keys).Link(c.Validators().Record.Members[1:], c.record(c.Epoch()+1))
+	link := forge.Keys(c.ring.Keys).Link(c.Validators().Record.Members[1:], c.newRecord(c.Epoch()+1))
 	c.epochs.Links = append(c.epochs.Links, link)
 }
 
 // Certify returns a certificate for an arbitrary root, signed by the validators of the given epoch.
 func (c *Cluster) Certify(number, applied uint64, root protocols.Digest) *smr.Certificate {
-	return forge.Keys(c.ring.Keys).Certify(c.record(number), applied, root)
+	return forge.Keys(c.ring.Keys).Certify(c.newRecord(number), applied, root)
 }
 
 // State is the part of *market.State that a Cluster needs. It avoids an import of package market, whose own tests use a

@@ -39,11 +39,11 @@ func (l *Ledger) peerKey(peer *Ledger) federation.Pair {
 	return federation.Pair{Local: l.Chain(), Remote: peer.Chain()}
 }
 
-// payment returns a payment between the attacker's colluding accounts on two ledgers.
-func payment(from, to *Ledger, amount uint64) federation.Packet {
+// newPayment returns a payment between the attacker's colluding accounts on two ledgers.
+func newPayment(from, to *Ledger, amount uint64) federation.Packet {
 	return federation.Packet{
 		Kind: federation.Payment, From: from.Chain(), Account: from.Account, To: to.Chain(), Key: to.Key, Amount: amount,
 	}
 }
 
-func pick[T any](r *rand.Rand, list []T) T { return list[r.IntN(len(list))] }
+func pickRandom[T any](r *rand.Rand, list []T) T { return list[r.IntN(len(list))] }

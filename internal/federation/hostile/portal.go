@@ -44,12 +44,12 @@ func (p *Portal) Request(attack string, q *relay.Request) bool {
 func (p *Portal) Response(attack string, m *relay.Response) bool {
 	switch {
 	case attack == FalseStatus:
-		p.falsify(pick(p.Rand, []*relay.Cursor{&m.Received, &m.Received, &m.Offered, &m.Before}))
+		p.falsify(pickRandom(p.Rand, []*relay.Cursor{&m.Received, &m.Received, &m.Offered, &m.Before}))
 	case len(m.Op) > 0 && attack == Withhold:
 		m.Op = nil
 	case len(m.Op) > 0 && attack == BadResponse:
 		p.servedOps = append(p.servedOps, m.Op)
-		if m.Op = bytes.Clone(pick(p.Rand, p.servedOps)); p.Rand.IntN(2) == 0 {
+		if m.Op = bytes.Clone(pickRandom(p.Rand, p.servedOps)); p.Rand.IntN(2) == 0 {
 			m.Op[p.Rand.IntN(len(m.Op))]++
 		}
 	default:
@@ -59,7 +59,7 @@ func (p *Portal) Response(attack string, m *relay.Response) bool {
 }
 
 func (p *Portal) falsify(c *relay.Cursor) {
-	n := pick(p.Rand, []*uint64{&c.Epoch, &c.Packets, &c.Packets, &c.Acks})
-	*n = pick(p.Rand, []uint64{0, *n - 1, *n + 1, ^uint64(0)})
+	n := pickRandom(p.Rand, []*uint64{&c.Epoch, &c.Packets, &c.Packets, &c.Acks})
+	*n = pickRandom(p.Rand, []uint64{0, *n - 1, *n + 1, ^uint64(0)})
 	c.Frozen = p.Rand.IntN(4) == 0
 }

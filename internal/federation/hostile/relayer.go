@@ -94,7 +94,7 @@ func decodeDelivery(op []byte) *federation.Delivery {
 
 func (r *Relayer) replay() (op []byte) {
 	if len(r.capturedOps) > 0 {
-		op = pick(r.Rand, r.capturedOps)
+		op = pickRandom(r.Rand, r.capturedOps)
 	}
 	if next := r.nextAuthenticOp(r.source, r.To, 0); next != nil {
 		r.capturedOps = append(r.capturedOps, next)
@@ -134,7 +134,7 @@ func (r *Relayer) alterField(d *federation.Delivery) {
 		func() { d.Sender.Frozen = !d.Sender.Frozen },
 		func() { // forge a state with valid Merkle proofs, but keep the signatures of the real state
 			c := d.Certificate
-			*d = *forge.Delivery(d.Header, r.senderEntry, r.senderEntry.Acked, payment(r.From, r.To, 1))
+			*d = *forge.Delivery(d.Header, r.senderEntry, r.senderEntry.Acked, newPayment(r.From, r.To, 1))
 			c.Root = d.Certificate.Root
 			d.Certificate = c
 		},
@@ -146,14 +146,14 @@ func (r *Relayer) alterField(d *federation.Delivery) {
 	if len(d.Packets) > 1 {
 		changes = append(changes, func() { slices.Reverse(d.Packets) })
 	}
-	pick(r.Rand, changes)()
+	pickRandom(r.Rand, changes)()
 }
 
 func (r *Relayer) misdirect() []byte {
 	if len(r.Others) == 0 {
 		return nil
 	}
-	from, to := r.source, pick(r.Rand, r.Others)
+	from, to := r.source, pickRandom(r.Rand, r.Others)
 	if r.To == r.Hub {
 		from, to = to.Source(), r.Hub
 	}
@@ -186,7 +186,7 @@ func (r *Relayer) useRetiredKeys() []byte {
 		past.Record.Epoch = r.senderEntry.Epoch
 	}
 	header := federation.Header{Receiver: r.To.peerKey(r.From), Validators: past}
-	d := forge.Delivery(header, r.senderEntry, r.senderEntry.Acked, payment(r.From, r.To, 1))
+	d := forge.Delivery(header, r.senderEntry, r.senderEntry.Acked, newPayment(r.From, r.To, 1))
 	if op := retired.Sign(d); len(d.Certificate.Signers) > int(past.Record.F) {
 		return op
 	}
@@ -200,7 +200,7 @@ func (r *Relayer) forgeFromRejected() []byte {
 	if len(r.From.Rejected) == 0 || c.Epoch != r.senderEntry.Epoch || c.Epoch > uint64(len(r.source.Links)) {
 		return nil
 	}
-	tx := pick(r.Rand, r.From.Rejected)
+	tx := pickRandom(r.Rand, r.From.Rejected)
 	if tx.Applied > c.Applied {
 		return nil
 	}

@@ -45,7 +45,7 @@ func (s *Site) Attack(name string) []byte {
 		return nil
 	}
 	backing, acks := row.Backing(header.Receiver), row.Acked
-	p, count := payment(s.Own, pick(s.Rand, s.Others), 1), 1
+	p, count := newPayment(s.Own, pickRandom(s.Rand, s.Others), 1), 1
 	switch name {
 	case Spend:
 		p.Amount = max(backing>>s.Rand.IntN(8), 1)
@@ -56,13 +56,13 @@ func (s *Site) Attack(name string) []byte {
 	case FalseAck:
 		acks, count = row.Out.Count+s.Rand.Uint64N(2), 0
 	case FalseEpoch:
-		return s.reconfigure(header)
+		return s.forgeReconfiguration(header)
 	case Impersonate:
-		if p.From = pick(s.Rand, s.Others).Chain(); s.Rand.IntN(2) == 0 {
+		if p.From = pickRandom(s.Rand, s.Others).Chain(); s.Rand.IntN(2) == 0 {
 			p = s.asReturn(p)
 		}
 	case Overdraw:
-		count, p.Amount = 2, pick(s.Rand, []uint64{backing/2 + 1, backing, backing + 1, 1 << 63, ^uint64(0)})
+		count, p.Amount = 2, pickRandom(s.Rand, []uint64{backing/2 + 1, backing, backing + 1, 1 << 63, ^uint64(0)})
 		if s.Rand.IntN(3) == 0 {
 			p = s.asReturn(p)
 		}
@@ -97,7 +97,7 @@ func (s *Site) asReturn(p federation.Packet) federation.Packet {
 	return p
 }
 
-func (s *Site) reconfigure(h federation.Header) []byte {
+func (s *Site) forgeReconfiguration(h federation.Header) []byte {
 	next := *h.Validators.Record
 	next.Epoch++
 	s.inventedValidators = append(s.inventedValidators,

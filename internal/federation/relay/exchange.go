@@ -54,14 +54,14 @@ func (r *Response) Encode() []byte { return encodeMessage(&r.Report, r.Op) }
 // DecodeRequest returns a request that aliases b.
 func DecodeRequest(b []byte) (r *Request, err error) {
 	r = new(Request)
-	r.Op, err = decode(b, &r.Query)
+	r.Op, err = decodeMessage(b, &r.Query)
 	return r, err
 }
 
 // DecodeResponse returns a response that aliases b.
 func DecodeResponse(b []byte) (r *Response, err error) {
 	r = new(Response)
-	r.Op, err = decode(b, &r.Report)
+	r.Op, err = decodeMessage(b, &r.Report)
 	return r, err
 }
 
@@ -70,7 +70,7 @@ func encodeMessage(fixed any, op []byte) []byte {
 	return append(b, op...)
 }
 
-func decode(b []byte, fixed any) (op []byte, err error) {
+func decodeMessage(b []byte, fixed any) (op []byte, err error) {
 	n, err := binary.Decode(b, binary.BigEndian, fixed)
 	if err != nil || len(b) > MaxMessage {
 		return nil, fmt.Errorf("%w: %d bytes; expected %d to %d", federation.ErrMalformed, len(b), binary.Size(fixed), MaxMessage)

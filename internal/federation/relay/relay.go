@@ -38,7 +38,7 @@ const (
 	busyPeriod = time.Second
 	// idlePeriod is the time between exchanges while no payments flow, and after a failure.
 	idlePeriod = 4 * time.Second
-	// ackDelay is how long acknowledgements wait to be piggybacked on a packet before they are sent alone.
+	// ackDelay is how long acknowledgements wait for a packet that can carry them. After this delay they are sent alone.
 	ackDelay = 10 * time.Second
 	// probePeriod, multiplied by a standby's rank, is the interval between that standby's polls of the hub's status.
 	probePeriod = 10 * time.Second
@@ -54,7 +54,7 @@ func Rank(sitePortal, sitePortals, hubPortal, hubPortals int) int {
 	return sitePortal + sitePortals*((hubPortal+hubPortals-sitePortal%hubPortals)%hubPortals)
 }
 
-// Relay decides when a site exchanges operations with one portal of its hub.
+// Relay decides when a site exchanges operations with one of its hub's portals.
 type Relay struct {
 	rank        int
 	active      bool

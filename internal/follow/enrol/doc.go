@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package enrol identifies the followers of a cluster. Call At to read the relays and the revoked leaves from an epoch
-// record, Change.Plan to alter them, and DecodeLeaf to read the file with which a leaf joins.
+// Package enrol identifies the followers of a cluster. [At] reads the relays and the revoked leaves from an epoch
+// record, and [Change.Plan] alters them. [DecodeLeaf] reads the file with which a leaf joins.
 //
 // Enrolment is stored in the settings of the epoch record rather than in the application's state. An enrolment is
 // therefore ordered, approved by administrators and proved by the chain of epochs, and it changes no state root.

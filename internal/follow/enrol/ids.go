@@ -20,28 +20,28 @@ const (
 	// LeafIDs is the size of the range of leaf ids.
 	LeafIDs = 1 << 28
 
-	firstRelay = protocols.FirstClient + 40_000_000
-	firstAgent = protocols.FirstAgent + 8*protocols.MaxReplicas
+	firstRelayID = protocols.FirstClient + 40_000_000
+	firstAgentID = protocols.FirstAgent + 8*protocols.MaxReplicas
 )
 
 // RelayID returns the first client id of the relay in a slot.
-func RelayID(slot int) protocols.NodeID { return firstRelay + protocols.NodeID(slot*RelayIDs) }
+func RelayID(slot int) protocols.NodeID { return firstRelayID + protocols.NodeID(slot*RelayIDs) }
 
 // Slot is the inverse of RelayID. ok is false for all other ids.
 func Slot(id protocols.NodeID) (slot int, ok bool) {
-	if id < firstRelay || id >= RelayID(MaxRelays) || (id-firstRelay)%RelayIDs != 0 {
+	if id < firstRelayID || id >= RelayID(MaxRelays) || (id-firstRelayID)%RelayIDs != 0 {
 		return 0, false
 	}
-	return int(id-firstRelay) / RelayIDs, true
+	return int(id-firstRelayID) / RelayIDs, true
 }
 
 // AgentID returns the id of a replica's source agent: the node in the replica's process that passes the replica's
 // blocks to the relays.
-func AgentID(replica protocols.NodeID) protocols.NodeID { return firstAgent + replica }
+func AgentID(replica protocols.NodeID) protocols.NodeID { return firstAgentID + replica }
 
 // IsAgent reports whether id is the id of a source agent.
 func IsAgent(id protocols.NodeID) bool {
-	return id >= firstAgent && id < AgentID(protocols.MaxReplicas)
+	return id >= firstAgentID && id < AgentID(protocols.MaxReplicas)
 }
 
 // Readers returns the followers that may read blocks from the replicas in the epoch of r: the relays and the members'
@@ -73,7 +73,7 @@ func Name(id protocols.NodeID) string {
 	case IsLeaf(id):
 		return "leaf-" + strconv.Itoa(int(id))
 	case IsAgent(id):
-		return "validator-" + strconv.Itoa(int(id-firstAgent))
+		return "validator-" + strconv.Itoa(int(id-firstAgentID))
 	}
 	return id.Name()
 }

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// readyRounds is the number of rounds for which a relay counts as ready after its ping. The value tolerates one
-	// lost ping.
-	readyRounds = 2 * pingRounds
-	// maxStrikes caps the number of departures from the roster (strikes) that count against a relay. Each strike
-	// doubles the wait to rejoin, so the longest wait is 16 terms.
+	// readinessTTLRounds is the number of rounds for which a relay counts as ready after its ping. The value tolerates
+	// one lost ping.
+	readinessTTLRounds = 2 * pingIntervalRounds
+	// maxStrikes caps the number of departures from the roster (strikes) that count against a relay. Each strike doubles
+	// the wait to rejoin, so the longest wait is 16 terms. A term is the period for which one roster is valid.
 	maxStrikes = 5
 	// strikeDecayTerms is the number of consecutive terms that a relay must stay in the roster for one earlier departure
 	// (strike) to stop counting against it.
@@ -28,9 +28,9 @@ type applicant struct {
 	// demandExpiry.
 	neededRoundLength time.Duration
 	demandExpiry      protocols.Time
-	// unresponsiveUntil is set when the relay is proved unresponsive. It is the first term for which the relay's roster
-	// membership may be renewed again.
-	unresponsiveUntil uint64
+	// unresponsiveUntilTerm is set when the relay is proved unresponsive. It is the first term for which the relay may be
+	// kept in the roster again.
+	unresponsiveUntilTerm uint64
 	// strikes counts the relay's recent departures from the roster. memberTerms counts its terms as a member since
 	// strikes last changed. firstRejoinTerm is the first term in which it may rejoin.
 	strikes, memberTerms int
@@ -44,10 +44,10 @@ type applicant struct {
 func (s *Source) onPing(from protocols.NodeID, m *Ping) {
 	g, t := &s.gossip, s.gossip.tier
 	a, reply := &s.applicants[t.relayIndex(from)], &Pong{Sent: m.Sent, Clock: g.env.Clock()}
-	a.readyUntil, a.demandExpiry = 0, g.env.Now().Add(2*TermRounds*t.round)
+	a.readyUntil, a.demandExpiry = 0, g.env.Now().Add(2*TermRounds*t.roundLength)
 	if m.Record == t.id() {
 		if m.Ready {
-			a.readyUntil = g.env.Now().Add(readyRounds * t.round)
+			a.readyUntil = g.env.Now().Add(readinessTTLRounds * t.roundLength)
 		}
 		if c := g.rosters.latest(); c != nil && c.Roster.Term > m.Term {
 			reply.Roster = c
@@ -63,7 +63,7 @@ func (s *Source) isEligible(i int, term uint64) bool {
 		return false
 	}
 	if current != nil && hasBit(current.Roster.Members, i) {
-		return term >= a.unresponsiveUntil
+		return term >= a.unresponsiveUntilTerm
 	}
 	return term >= a.firstRejoinTerm
 }

@@ -14,7 +14,7 @@ func TestUnresponsiveMemberIsEligibleOnceItsPenaltyExpires(t *testing.T) {
 	var eligible []bool
 	w.actions[agentID(0)] = func() {
 		for _, until := range []uint64{4, 3} {
-			w.source[0].applicants[0].unresponsiveUntil = until
+			w.source[0].applicants[0].unresponsiveUntilTerm = until
 			eligible = append(eligible, w.source[0].isEligible(0, 3))
 		}
 	}

@@ -35,7 +35,7 @@ func ValidatorAttacks(table *protocols.MessageTable) []protocols.Attack {
 				return &slowBlocks{delayPerBlock: o.Duration("by"), lastSendAt: map[protocols.NodeID]protocols.Time{}}
 			}, by),
 		attack("sparse-votes", "a validator sends CERTIFY for only some blocks, and serves none",
-			func(o protocols.Options) behaviour { return &sparseVotes{voteInterval: o.Int("every")} },
+			func(o protocols.Options) behaviour { return &sparseVotes{blocksPerVote: o.Int("every")} },
 			number("every", 8, "one of this many votes is sent")),
 		attack("hide-roster", "a validator alone holds the rosters that it proposes, until their terms have begun",
 			func(o protocols.Options) behaviour { return &hideRoster{victimStride: o.Int("every")} },
@@ -102,7 +102,7 @@ func (s *slowBlocks) Send(a *adversary.Actor, e protocols.Env, to protocols.Grou
 // before those of the correct replicas, certificates are completed out of order.
 type sparseVotes struct {
 	adversary.Honest
-	voteInterval, voteCount int
+	blocksPerVote, voteCount int
 }
 
 func (s *sparseVotes) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
@@ -110,7 +110,7 @@ func (s *sparseVotes) Send(a *adversary.Actor, e protocols.Env, to protocols.Gro
 	case *smr.Block, *follow.Blocks:
 		return
 	case *smr.Certify:
-		if s.voteCount++; s.voteCount%s.voteInterval != 0 {
+		if s.voteCount++; s.voteCount%s.blocksPerVote != 0 {
 			return
 		}
 	}
@@ -118,25 +118,26 @@ func (s *sparseVotes) Send(a *adversary.Actor, e protocols.Env, to protocols.Gro
 }
 
 // hideRoster is an attack in which the attacker becomes the only holder of a certified roster. It sends its proposal to
-// just too few agents to form a quorum, and withholds its own vote, which would complete the quorum. It reveals the
-// roster only during the roster's term, before the other agents sign their views for the next term.
+// so few agents that their votes are one short of a quorum, and withholds its own vote, which would complete the
+// quorum. It reveals the roster only during the roster's term, before the other agents sign their views for the next
+// term.
 type hideRoster struct {
 	delayer
 	victimStride int
 	term         uint64         // term of the latest roster proposal
 	lastViewAt   protocols.Time // when the latest view was sent
-	termTime     time.Duration  // measured length of a term: the time between the last two ROSTER-VIEW messages
+	termDuration time.Duration  // measured length of a term: the time between the last two ROSTER-VIEW messages
 	hiddenRoster *Certified
 }
 
 func (h *hideRoster) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	switch m := m.(type) {
 	case *View:
-		h.lastViewAt, h.termTime = a.Now(), a.Now().Sub(h.lastViewAt)
+		h.lastViewAt, h.termDuration = a.Now(), a.Now().Sub(h.lastViewAt)
 	case *Proposal:
 		agents, _ := a.Split(to, a.Outsider)
 		h.term, h.hiddenRoster, to = m.Views[0].Term, nil, agents[:max(len(agents)-a.Config().F, 0)]
-		h.sendAfter(a, h.termTime*(TermRounds-viewRound)/TermRounds, func() {
+		h.sendAfter(a, h.termDuration*(TermRounds-viewRound)/TermRounds, func() {
 			if h.hiddenRoster != nil {
 				a.Pass(e, agents, h.hiddenRoster)
 			}

@@ -4,8 +4,8 @@ package relay
 
 import "github.com/edgebft/edgebft/protocols"
 
-// viewRound is the gossip round within each term in which the agents send their views (see [View]), the lists of relays
-// that they would admit to the next term's roster. An agent that was stalled may send its view one round later.
+// viewRound is the gossip round, within each term, in which each agent sends its [View]: the list of relays that the
+// agent would admit to the next term's roster. An agent that was stalled may send its view one round later.
 const viewRound = 3
 
 // ballot is an agent's state for the vote on one roster.
@@ -15,9 +15,9 @@ type ballot struct {
 	votes   []*Vote            // by rank
 	digests []protocols.Digest // by rank: the digest of the roster that each agent voted for
 
-	completedSteps int               // the steps of the broadcast that have ended
-	viewsToEcho    []Witnessed       // the views that were accepted in the current step
-	timer          protocols.TimerID // ends the current step
+	completedStepCount int               // the steps of the broadcast that have ended
+	viewsToEcho        []Witnessed       // the views that were accepted in the current step
+	timer              protocols.TimerID // ends the current step
 }
 
 func (s *Source) openBallot(term uint64) {
@@ -26,9 +26,10 @@ func (s *Source) openBallot(term uint64) {
 	s.ballot = ballot{term: term, views: make([]acceptedView, n), votes: make([]*Vote, n), digests: make([]protocols.Digest, n)}
 }
 
-// proposer returns the rank of the agent that sends the ROSTER-PROPOSAL, or -1. That is the first agent, in order of
-// rank, whose ROSTER-VIEW has been accepted. The search starts at a rank that rotates with the term.
-func (b *ballot) proposer() int {
+// proposerRank returns the rank of the agent that sends the ROSTER-PROPOSAL, or -1. The search goes through the agents
+// in order of rank, from a starting rank that rotates with the term. It picks the first agent whose ROSTER-VIEW has
+// been accepted.
+func (b *ballot) proposerRank() int {
 	n := uint64(len(b.views))
 	for i := range n {
 		if rank := (b.term + i) % n; b.views[rank].view != nil {
@@ -41,7 +42,7 @@ func (b *ballot) proposer() int {
 // maySign reports whether the agent may sign in the current ballot. The agent must have started before the current term
 // began, because it might otherwise have voted in this ballot before a restart.
 func (s *Source) maySign() bool {
-	return s.ballot.term == s.gossip.term()+1 && s.startedAt < s.gossip.tier.startOf(s.ballot.term-1)
+	return s.ballot.term == s.gossip.term()+1 && s.startedAt < s.gossip.tier.termStartTime(s.ballot.term-1)
 }
 
 // advanceBallot opens a new ballot at the start of each term, and sends this agent's view when it is due. It is called
@@ -52,12 +53,12 @@ func (s *Source) advanceBallot() {
 	if next := round/TermRounds + 1; next != b.term {
 		s.openBallot(next)
 		clear(s.invalidProofCounts)
-		s.report()
+		s.reportRoster()
 	}
 	due := round%TermRounds == viewRound || round%TermRounds == viewRound+1
 	if due && b.views[s.rank()].view == nil && s.maySign() {
 		s.sendView()
-		b.timer = g.env.SetTimer(g.tier.round, timerBroadcast, 0)
+		b.timer = g.env.SetTimer(g.tier.roundLength, timerBroadcast, 0)
 	}
 }
 
@@ -65,7 +66,7 @@ func (s *Source) sendView() {
 	g, t := &s.gossip, s.gossip.tier
 	v := &View{Record: t.id(), Term: s.ballot.term, Signature: Signature{Rank: uint32(s.rank())}}
 	v.Suspended, v.Barred = s.excludedRelays()
-	v.Eligible = bitmap(len(t.relays), func(i int) bool {
+	v.Eligible = newBitmap(len(t.relays), func(i int) bool {
 		return s.isEligible(i, v.Term) && !hasBit(v.Suspended, i) && !hasBit(v.Barred, i)
 	})
 	if c := g.rosters.at(v.Term - 1); c != nil && t.hasEnoughMembers(&c.Roster) {
@@ -81,7 +82,7 @@ func (s *Source) sendView() {
 // proposeToOldAgents sends a ROSTER-PROPOSAL if this agent is the term's proposer. Agents of release 0.3 vote only
 // after they receive that message.
 func (s *Source) proposeToOldAgents() {
-	if g, b := &s.gossip, &s.ballot; b.proposer() == s.rank() {
+	if g, b := &s.gossip, &s.ballot; b.proposerRank() == s.rank() {
 		g.env.Multicast(g.tier.agents, &Proposal{Views: b.agreedViews()})
 	}
 }
@@ -121,27 +122,27 @@ func (s *Source) onVote(rank int, v *Vote) {
 			c.Votes = append(c.Votes, vote.Signature)
 		}
 	}
-	if len(c.Votes) >= t.quorum() && s.improves(c) {
-		s.adopt(c)
+	if len(c.Votes) >= t.quorum() && s.shouldStoreRoster(c) {
+		s.adoptRoster(c)
 	}
 }
 
 func (s *Source) onCertified(c *Certified) {
-	if s.improves(c) && s.gossip.tier.isCertified(s.gossip.env.Auth(), c) {
-		s.adopt(c)
+	if s.shouldStoreRoster(c) && s.gossip.tier.isCertified(s.gossip.env.Auth(), c) {
+		s.adoptRoster(c)
 	}
 }
 
-// improves reports whether the agent should store c. That is the case if the agent has no roster for c's term, or if c
-// reaches uniqueQuorum votes and the stored roster does not.
-func (s *Source) improves(c *Certified) bool {
+// shouldStoreRoster reports whether the agent should store c. That is the case if the agent has no roster for c's term,
+// or if c reaches uniqueQuorum votes and the stored roster does not.
+func (s *Source) shouldStoreRoster(c *Certified) bool {
 	if held, unique := s.gossip.rosters.at(c.Roster.Term), s.gossip.tier.uniqueQuorum(); held != nil {
 		return len(held.Votes) < unique && len(c.Votes) >= unique
 	}
 	return s.gossip.rosters.lacks(c.Roster.Term)
 }
 
-func (s *Source) adopt(c *Certified) {
+func (s *Source) adoptRoster(c *Certified) {
 	g := &s.gossip
 	if previous := g.rosters.at(c.Roster.Term - 1); previous != nil && g.rosters.lacks(c.Roster.Term) {
 		s.countDepartures(&previous.Roster, &c.Roster)

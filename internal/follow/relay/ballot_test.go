@@ -14,7 +14,7 @@ import (
 
 // falseView returns a view, signed by agent 3, that bars all relays and claims that there is no previous roster.
 func (w *world) falseView(term uint64) View {
-	all := bitmap(w.relays, func(int) bool { return true })
+	all := newBitmap(w.relays, func(int) bool { return true })
 	v, a := View{Term: term, Barred: all, Suspended: all, Signature: Signature{Rank: 3}}, w.auth(agentID(3))
 	v.Signature.Value = a.Sign(tagView, v.digest(a))
 	return v

@@ -4,8 +4,8 @@ package relay
 
 import "github.com/edgebft/edgebft/protocols"
 
-// bitmap returns a bitmap of n bits in which bit i has the value set(i).
-func bitmap(n int, set func(i int) bool) []byte {
+// newBitmap returns a bitmap of n bits in which bit i has the value set(i).
+func newBitmap(n int, set func(i int) bool) []byte {
 	b := make([]byte, (n+7)/8)
 	for i := range n {
 		if set(i) {

@@ -15,7 +15,7 @@ import (
 // others. With timely links, all correct agents therefore end with the same views, no matter when and to whom the
 // faulty agents send their own views.
 
-// acceptedView is the [View] (list of relays to admit) that this agent has accepted from one of the agents, its author.
+// acceptedView is a [View] (list of relays to admit) that this agent has accepted. Each authoring agent has one entry.
 type acceptedView struct {
 	view        *View
 	digest      protocols.Digest
@@ -37,28 +37,28 @@ func (s *Source) onView(rank int, v *View) {
 	if v.Signature.Rank != uint32(rank) || b.views[rank].view != nil {
 		return
 	}
-	if s.accept(&Witnessed{View: *v}); b.views[rank].view != nil {
+	if s.acceptView(&Witnessed{View: *v}); b.views[rank].view != nil {
 		s.shareConviction(rank, v)
 	}
 }
 
 func (s *Source) onEcho(m *Echo) {
 	for i := range m.Views {
-		if !s.accept(&m.Views[i]) {
+		if !s.acceptView(&m.Views[i]) {
 			return
 		}
 	}
 }
 
-// accept records a view that is new and has enough signatures for the current step. It returns false if the view is
+// acceptView records a view that is new and has enough signatures for the current step. It returns false if the view is
 // invalid.
-func (s *Source) accept(w *Witnessed) bool {
+func (s *Source) acceptView(w *Witnessed) bool {
 	t, b, a, v := s.gossip.tier, &s.ballot, s.gossip.env.Auth(), &w.View
 	if v.Record != t.id() || v.Term != b.term || v.Signature.Rank >= uint32(len(b.views)) {
 		return false
 	}
 	r, d := &b.views[v.Signature.Rank], v.digest(a)
-	if r.equivocated || r.digest == d || len(w.Witnesses) < b.completedSteps {
+	if r.equivocated || r.digest == d || len(w.Witnesses) < b.completedStepCount {
 		return true
 	}
 	if !t.isValidSignature(a, tagView, d, v.Signature) {
@@ -81,11 +81,11 @@ func (s *Source) accept(w *Witnessed) bool {
 // and together last one more round.
 func (s *Source) endStep() {
 	g, b, a := &s.gossip, &s.ballot, s.gossip.env.Auth()
-	if b.completedSteps++; b.completedSteps == 1 {
+	if b.completedStepCount++; b.completedStepCount == 1 {
 		s.proposeToOldAgents()
 	}
 	faults := int(g.tier.record.F)
-	if b.completedSteps > faults {
+	if b.completedStepCount > faults {
 		s.vote(b.agreedViews())
 		return
 	}
@@ -97,5 +97,5 @@ func (s *Source) endStep() {
 	if len(b.viewsToEcho) > 0 {
 		g.env.Multicast(g.tier.agents, &Echo{Views: b.viewsToEcho})
 	}
-	b.viewsToEcho, b.timer = nil, g.env.SetTimer(g.tier.round/time.Duration(faults), timerBroadcast, 0)
+	b.viewsToEcho, b.timer = nil, g.env.SetTimer(g.tier.roundLength/time.Duration(faults), timerBroadcast, 0)
 }

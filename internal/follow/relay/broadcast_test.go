@@ -42,7 +42,7 @@ func TestViewCountsAtAllCorrectAgentsOrNone(t *testing.T) {
 		w.runTo(1, 2)
 		var deliver func()
 		deliver = func() {
-			if s := w.source[0]; s.ballot.completedSteps == tc.steps {
+			if s := w.source[0]; s.ballot.completedStepCount == tc.steps {
 				s.onEcho(&Echo{Views: []Witnessed{late}})
 			} else {
 				w.actions[agentID(0)] = deliver

@@ -14,8 +14,8 @@ const (
 	// maxBytesPerRound limits the total size of the blocks that all source agents together inject into gossip in one
 	// round. Relays pull the blocks that exceed the limit.
 	maxBytesPerRound = 1 << 20
-	// lengthBytes is the size of the length prefix that precedes each piece in a bundle.
-	lengthBytes = 4
+	// lengthPrefixBytes is the size of the length prefix that precedes each piece in a bundle.
+	lengthPrefixBytes = 4
 )
 
 // outbox holds the block pieces that a source agent will publish in the next gossip round, packed into bundles.
@@ -29,14 +29,14 @@ type outbox struct {
 func (o *outbox) add(pieces [][]byte, injectors int) {
 	size := o.size
 	for _, p := range pieces {
-		size += lengthBytes + len(p)
+		size += lengthPrefixBytes + len(p)
 	}
 	if size > maxBytesPerRound || o.size > 0 && size > maxBytesPerRound/injectors {
 		return
 	}
 	o.size = size
 	for _, p := range pieces {
-		if n := len(o.bundles); n == 0 || len(o.bundles[n-1])+lengthBytes+len(p) > maxBundleBytes {
+		if n := len(o.bundles); n == 0 || len(o.bundles[n-1])+lengthPrefixBytes+len(p) > maxBundleBytes {
 			o.bundles = append(o.bundles, nil)
 		}
 		b := &o.bundles[len(o.bundles)-1]
@@ -56,15 +56,15 @@ func unbundle(b []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for rest := b; len(rest) > 0; {
 			var size uint64
-			if len(rest) > lengthBytes {
+			if len(rest) > lengthPrefixBytes {
 				size = uint64(binary.BigEndian.Uint32(rest))
 			}
-			end := lengthBytes + size
+			end := lengthPrefixBytes + size
 			if size == 0 || end > uint64(len(rest)) {
 				yield(rest)
 				return
 			}
-			if !yield(rest[lengthBytes:end:end]) {
+			if !yield(rest[lengthPrefixBytes:end:end]) {
 				return
 			}
 			rest = rest[end:]

@@ -11,7 +11,7 @@ import (
 func TestOutboxFillsABundleExactly(t *testing.T) {
 	for excess, want := range []int{1, 2} {
 		var o outbox
-		o.add([][]byte{{1}, make([]byte, maxBundleBytes-2*lengthBytes-1+excess)}, 1)
+		o.add([][]byte{{1}, make([]byte, maxBundleBytes-2*lengthPrefixBytes-1+excess)}, 1)
 		require.Len(t, o.take(), want)
 	}
 }

@@ -39,26 +39,28 @@ type Conviction struct {
 
 // penalty is the suspension or bar that a proof of misbehaviour imposes on a relay.
 type penalty struct {
-	proof          *Proof
-	barred         bool
-	suspendedUntil protocols.Time // the end of a suspension, by the wall clock
-	round          time.Duration  // the round length at the time of the offence
+	proof              *Proof
+	barred             bool
+	suspendedUntil     protocols.Time // the end of a suspension, by the wall clock
+	offenceRoundLength time.Duration  // the round length at the time of the offence
 }
 
-func (p *Proof) recordEpoch() uint64 { return p.Rosters[0].Roster.Record % (1 << recordBits) }
+func (p *Proof) recordEpoch() uint64 { return p.Rosters[0].Roster.Record % (1 << epochNumberBits) }
 
-func (p *Proof) scale() uint8 { return uint8(min(p.Rosters[0].Roster.Record>>recordBits, maxScale)) }
+func (p *Proof) scale() uint8 {
+	return uint8(min(p.Rosters[0].Roster.Record>>epochNumberBits, maxScale))
+}
 
-// penaltyFor returns the penalty that p imposes, assuming that p is valid. A relay is barred only if this kind of proof
-// can never exist against a correct relay. Any other proof only suspends the relay.
+// penaltyFor returns the penalty that p imposes, assuming that p is valid. The relay is barred only if p is a kind of
+// proof that can never exist against a correct relay. Any other proof only suspends the relay.
 func (t *tier) penaltyFor(p *Proof) *penalty {
 	v := &p.Verdict
 	ambiguous := slices.ContainsFunc(p.Rosters, func(c Certified) bool { return len(c.Votes) < t.uniqueQuorum() })
 	return &penalty{
-		proof:          p,
-		barred:         v.Kind.Cheating() && v.Kind != pag.BadBox && !ambiguous,
-		suspendedUntil: t.startOf(v.Round/TermRounds + suspensionTerms),
-		round:          t.round,
+		proof:              p,
+		barred:             v.Kind.Cheating() && v.Kind != pag.BadBox && !ambiguous,
+		suspendedUntil:     t.termStartTime(v.Round/TermRounds + suspensionTerms),
+		offenceRoundLength: t.roundLength,
 	}
 }
 
@@ -117,7 +119,7 @@ func (s *Source) onVerdict(from protocols.NodeID, v *pag.Verdict) {
 		return
 	}
 	// The roster of term+1 may already be signed, so the exclusion must also cover term+2.
-	if till := &s.applicants[i].unresponsiveUntil; s.config.Evict && *till < term+3 && s.checkProof(from, g.tier, p) {
+	if till := &s.applicants[i].unresponsiveUntilTerm; s.config.Evict && *till < term+3 && s.checkProof(from, g.tier, p) {
 		*till = term + 3
 	}
 }
@@ -156,11 +158,12 @@ func (s *Source) tierOf(p *Proof) *tier {
 // agents lengthen the round, because a round that is too short makes correct relays appear to refuse service.
 func (s *Source) isInForce(x *penalty) bool {
 	t := s.gossip.tier
-	return x != nil && (x.barred || s.gossip.env.Clock() < x.suspendedUntil && (t.scale == 0 || t.round <= x.round))
+	return x != nil && (x.barred || s.gossip.env.Clock() < x.suspendedUntil && (t.scale == 0 || t.roundLength <= x.offenceRoundLength))
 }
 
-// supersedes reports whether x is in force and is harsher than the relay's current penalty, if the relay has one.
-func (s *Source) supersedes(x *penalty) bool {
+// supersedesPenalty reports whether x is in force and is harsher than the relay's current penalty, if the relay has
+// one.
+func (s *Source) supersedesPenalty(x *penalty) bool {
 	old := s.penalties[x.proof.Verdict.Accused]
 	return s.isInForce(x) && (!s.isInForce(old) || x.barred && !old.barred)
 }
@@ -171,7 +174,7 @@ func (s *Source) onProof(from protocols.NodeID, p *Proof) {
 		return
 	}
 	x := t.penaltyFor(p)
-	if !s.supersedes(x) {
+	if !s.supersedesPenalty(x) {
 		return
 	}
 	if t.record.Epoch != current.record.Epoch {
@@ -188,7 +191,7 @@ func (s *Source) onProof(from protocols.NodeID, p *Proof) {
 	}
 	if s.checkProof(from, t, p) {
 		s.convict(t, x)
-		s.report()
+		s.reportRoster()
 	}
 }
 
@@ -207,7 +210,7 @@ func (s *Source) convict(t *tier, x *penalty) {
 func (s *Source) excludedRelays() (suspended, barred []byte) {
 	relays := s.gossip.tier.relays
 	list := func(barred bool) []byte {
-		return bitmap(len(relays), func(i int) bool {
+		return newBitmap(len(relays), func(i int) bool {
 			x := s.penalties[relays[i]]
 			return s.config.Evict && s.isInForce(x) && x.barred == barred
 		})
@@ -217,11 +220,11 @@ func (s *Source) excludedRelays() (suspended, barred []byte) {
 
 // shareConviction looks for convictions that are missing from another agent's ROSTER-VIEW, and sends that agent one of
 // them. Sending only one per term limits the traffic that a faulty agent can cause. The conviction is chosen at random,
-// so that a conviction that the agent rejects cannot block the others.
+// so that a conviction that the recipient rejects cannot block the remaining convictions.
 func (s *Source) shareConviction(rank int, v *View) {
 	g := &s.gossip
 	suspended, barred := s.excludedRelays()
-	missing := selectNodes(g.tier.relays, bitmap(len(g.tier.relays), func(i int) bool {
+	missing := selectNodes(g.tier.relays, newBitmap(len(g.tier.relays), func(i int) bool {
 		return !hasBit(v.Barred, i) && (hasBit(barred, i) || hasBit(suspended, i) && !hasBit(v.Suspended, i))
 	}))
 	if len(missing) > 0 {
@@ -256,7 +259,7 @@ func (s *Source) restoreConviction(b []byte) error {
 	}
 	if p.recordEpoch() > s.gossip.tier.record.Epoch {
 		s.hooks.Saved = append(s.hooks.Saved, b)
-	} else if t := s.tierOf(p); t != nil && s.supersedes(t.penaltyFor(p)) {
+	} else if t := s.tierOf(p); t != nil && s.supersedesPenalty(t.penaltyFor(p)) {
 		if err = t.verify(s.gossip.env.Auth(), p); err == nil {
 			s.convict(t, t.penaltyFor(p))
 		}

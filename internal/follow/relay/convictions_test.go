@@ -99,7 +99,7 @@ func TestConvictionLastsUntilReadmission(t *testing.T) {
 func (w *world) forgeNonMemberContactProof(record uint64, ranks ...uint32) *Proof {
 	m := sentMessagesOfType(w, func(m *pag.KeyRequest) bool { return m.Exchange.From == relayID(0) })[0]
 	r := Roster{Record: record, Term: 2}
-	r.Members = bitmap(w.relays, func(i int) bool { return relayID(i) != m.Exchange.To })
+	r.Members = newBitmap(w.relays, func(i int) bool { return relayID(i) != m.Exchange.To })
 	return &Proof{
 		Verdict: pag.Verdict{
 			Kind: pag.Stranger, Accused: relayID(0), Round: m.Exchange.Round, Requests: []pag.KeyRequest{*m},
@@ -120,7 +120,7 @@ func TestSecondRosterBarsNoRelay(t *testing.T) {
 		{name: "no quorum", ranks: []uint32{2, 3}, want: Member},
 		{name: "repeated vote", ranks: []uint32{2, 3, 3}, want: Member},
 		{name: "leaked keys of an earlier record", newRecord: true, ranks: []uint32{1, 2, 3}, want: Member},
-		{name: "same term of longer rounds", record: 1 << recordBits, ranks: []uint32{1, 2, 3}, want: Member},
+		{name: "same term of longer rounds", record: 1 << epochNumberBits, ranks: []uint32{1, 2, 3}, want: Member},
 		{name: "same term of a later record", newRecord: true, record: 1, ranks: []uint32{1, 2, 3}, want: Member},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package relay carries certified blocks from validators to relays by accountable gossip (package pag). Run [NewSource]
-// beside each replica and [New] on each relay, with one [Config] and the types of [MessageTypes]. Both contain a
-// follow.Follower, which verifies every block and pulls the blocks that gossip does not deliver. A failure of anything
-// in this package therefore costs upload bandwidth, but never corrupts a follower's state or stops its progress.
+// beside each replica and [New] on each relay, with one [Config] and the types of [MessageTypes]. Both kinds of node
+// contain a follow.Follower, which verifies every block and pulls the blocks that gossip does not deliver. A failure of
+// anything in this package therefore costs upload bandwidth, but never corrupts a follower's state or stops its
+// progress.
 //
 // # Vocabulary
 //
@@ -21,14 +22,14 @@
 // The epoch record lists the enrolled relays. For each term, the agents select some of these relays and sign the
 // roster. A term may have no roster, but must never have two, so the protocol needs uniqueness but no consensus.
 //
-// Unlike package roster, this package does not store rosters in the application. Doing so would change the state root
-// of existing clusters, and with it their proofs and backups.
+// Unlike package roster, this package does not store rosters in the application. Storing them there would change the
+// state root of existing clusters, and thus their proofs and backups.
 //
 // A roster is prepared during the preceding term:
 //
 //	RELAY-PING       every second round, a relay tells each agent whether it is ready     pingAgents, onPing
 //	ROSTER-VIEW      in round 3, each agent signs the relays that it would admit          sendView, onView
-//	ROSTER-ECHO      from round 4, each agent passes on the views that it has, f times    endStep, accept
+//	ROSTER-ECHO      from round 4, each agent passes on the views that it has, f times    endStep, acceptView
 //	ROSTER-VOTE      in round 5, each agent signs the roster that follows from its views  merge, onVote
 //	RELAY-PONG       returns the agent's clock and a roster that the relay lacks          onAgentPong
 //
@@ -76,9 +77,9 @@
 // signatures.
 //
 // Faulty agents can only choose among the lengths that correct agents announce, and no coalition can raise the length
-// above Config.MaxRound. However, a faulty relay whose demand tips the balance can send different demands to different
-// agents. With the help of a faulty agent, it can then keep the correct agents in different tiers. The relays pull
-// their blocks in that case, until the round length is configured as a constant.
+// above Config.MaxRound. However, a faulty relay whose demand decides the announced length can send different demands
+// to different agents. With the help of a faulty agent, it can then keep the correct agents in different tiers. The
+// relays pull their blocks in that case, until the round length is configured as a constant.
 //
 // # No correct relay is barred
 //
@@ -122,10 +123,11 @@
 // verdict that they accept to the agents.
 //
 // A relay cannot avoid its forwarding duties by rejoining in each term, because a member of the previous roster is
-// never listed as newly joined. It can leave, and then its last two rounds go unchecked. It can also fall silent, and
-// is then removed as unresponsive within two terms. Both cases look like a crash, so neither leads to a conviction.
-// Instead, each departure doubles the wait before the next admission, from 1 up to 16 terms. It takes eight consecutive
-// terms of membership to undo one doubling (countDepartures). The agents keep these counts in memory, per tier.
+// never listed as newly joined. A relay can leave the roster, and then its last two rounds go unchecked. It can also
+// fall silent, and is then removed as unresponsive within two terms. Both cases look like a crash, so neither leads to
+// a conviction. Instead, each departure doubles the wait before the next admission, from 1 up to 16 terms. It takes
+// eight consecutive terms of membership to undo one doubling (countDepartures). The agents keep these counts in memory,
+// per tier.
 //
 // A relay that never joins a roster gets the same service as a leaf: it pulls every block from a member, one hop later,
 // and forwards nothing. It is never convicted, because it looks just like a relay with a slow link. A barred relay may

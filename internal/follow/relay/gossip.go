@@ -40,10 +40,10 @@ type gossip struct {
 	lastRoster *Roster    // the latest roster given to the gossip node; nil for plain push gossip
 	// firstUnusedTerm is the first term that is safe to join. This node may have signed messages in earlier terms.
 	firstUnusedTerm      uint64
-	clockBase            time.Duration // wall clock minus monotonic time at the last gossip step; reveals clock jumps
+	wallClockOffset      time.Duration // wall clock minus monotonic time at the last gossip step; reveals clock jumps
 	verdictAccepted      bool          // whether the gossip node has accepted the pag.Verdict that was last passed to it
 	stepTimer, tickTimer protocols.TimerID
-	stepDue              protocols.Time
+	stepDueAt            protocols.Time
 	lastStallAt          protocols.Time // when a step was last found overdue
 	pastTraffic          pag.Traffic    // total traffic of this process's earlier gossip nodes
 }
@@ -59,7 +59,7 @@ func (g *gossip) reset(t *tier) {
 	case t.Way == wayPAG:
 		g.scheduleTick()
 	case t.Way == wayPush && len(t.relays) >= t.MinMembers():
-		g.start(&pag.Epoch{Seed: t.seed, Members: t.relays, Sources: t.sources})
+		g.start(&pag.Epoch{Seed: t.seed, Members: t.relays, Sources: t.sortedAgents})
 	}
 }
 
@@ -89,7 +89,7 @@ func (g *gossip) prepareNextTerm() {
 		g.pag.Announce(t.pagEpoch(r))
 	case !source && !hasBit(r.Joined, i):
 		return // do not start a fresh node: it would lack earlier updates, and be convicted for not forwarding them
-	case g.node != nil && t.startOf(term).Sub(g.env.Clock()) > t.round/2:
+	case g.node != nil && t.termStartTime(term).Sub(g.env.Clock()) > t.roundLength/2:
 		return // too early: the running node is replaced only at the last tick of its term
 	default:
 		g.start(t.pagEpoch(r))
@@ -111,7 +111,7 @@ func (g *gossip) start(e *pag.Epoch) {
 		g.pag = *pag.New(c)
 		g.node = &g.pag
 	}
-	g.firstTerm, g.clockBase = e.First/TermRounds, g.env.Clock().Sub(g.env.Now())
+	g.firstTerm, g.wallClockOffset = e.First/TermRounds, g.env.Clock().Sub(g.env.Now())
 	g.node.Start(gossipEnv{g.env, g}, protocols.Boot{Kind: protocols.Fresh})
 }
 
@@ -139,7 +139,7 @@ func (g *gossip) totalTraffic() pag.Traffic {
 	return sum
 }
 
-func (g *gossip) timeout(t protocols.Timer) {
+func (g *gossip) onTimeout(t protocols.Timer) {
 	if g.node == nil {
 		return
 	}
@@ -147,7 +147,7 @@ func (g *gossip) timeout(t protocols.Timer) {
 		g.node.Timeout(t)
 		return
 	}
-	clock, round := g.env.Clock(), g.tier.round
+	clock, round := g.env.Clock(), g.tier.roundLength
 	base := clock.Sub(g.env.Now())
 	// Stop if the last roster's term is over. The first timer of the next term may fire slightly early, so add a margin
 	// of round/40. That is half the gap between the last step of a round and the first step of the next round.
@@ -155,11 +155,11 @@ func (g *gossip) timeout(t protocols.Timer) {
 		g.withdraw("no roster of the next term includes this node")
 		return
 	}
-	if (base - g.clockBase).Abs() > round/4 {
+	if (base - g.wallClockOffset).Abs() > round/4 {
 		g.withdraw("the clock has jumped")
 		return
 	}
-	g.clockBase = base
+	g.wallClockOffset = base
 	g.noteStall()
 	if g.pag.Timeout(t); g.pag.Away() {
 		g.withdraw("this node was stalled or got no answers for a round")
@@ -169,7 +169,7 @@ func (g *gossip) timeout(t protocols.Timer) {
 // noteStall sets lastStallAt if the gossip timer is overdue. That means that this node's own event loop was blocked,
 // for example by a large block.
 func (g *gossip) noteStall() {
-	if now := g.env.Now(); now.Sub(g.stepDue) > g.tier.round/10 {
+	if now := g.env.Now(); now.Sub(g.stepDueAt) > g.tier.roundLength/10 {
 		g.lastStallAt = now
 	}
 }
@@ -191,9 +191,9 @@ func (g *gossip) receive(e *protocols.Envelope, m protocols.Message, v protocols
 		g.node.Receive(e, m, v)
 		return
 	}
-	// Monitors stop checking a convicted member, so a free rider would go unchecked if the monitors accepted a verdict on
-	// which the agents never act. Therefore ignore verdicts that are too old for the agents, and forward accepted
-	// verdicts to the agents.
+	// Monitors stop checking a member once they accept a verdict against it. If the agents never acted on that verdict, a
+	// free rider would stay in the roster unchecked. Therefore ignore verdicts that are too old for the agents, and
+	// forward accepted verdicts to the agents.
 	if round := g.tier.roundAt(g.env.Clock()); verdict.Round <= round && round-verdict.Round < TermRounds {
 		g.verdictAccepted = false
 		if g.node.Receive(e, m, v); g.verdictAccepted {
@@ -219,7 +219,7 @@ type gossipEnv struct {
 func (e gossipEnv) Auth() protocols.Auth { return recordAuth{e.Env.Auth(), e.g.tier} }
 
 func (e gossipEnv) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.TimerID {
-	e.g.stepTimer, e.g.stepDue = e.Env.SetTimer(d, kind, arg), e.Now().Add(d)
+	e.g.stepTimer, e.g.stepDueAt = e.Env.SetTimer(d, kind, arg), e.Now().Add(d)
 	return e.g.stepTimer
 }
 

@@ -15,18 +15,18 @@ import (
 // connections, which replicas of earlier releases also accept. They need no MAC or signature on the envelope, because
 // the connection authenticates the sender.
 func MessageTypes() []protocols.MessageType {
-	types := slices.Concat(rosterTypes(), pag.MessageTypes(), baseline.MessageTypes())
+	types := slices.Concat(rosterMessageTypes(), pag.MessageTypes(), baseline.MessageTypes())
 	for i := range types {
 		t := &types[i]
 		t.Class, t.Seal, t.Since = protocols.ClassClient, protocols.SealNone, max(t.Since, 2)
 		if t.Parts != nil {
-			verifyAsOutsider(t)
+			useOfflineSignatureRule(t)
 		}
 	}
 	return slices.Concat(follow.MessageTypes(), types)
 }
 
-func rosterTypes() []protocols.MessageType {
+func rosterMessageTypes() []protocols.MessageType {
 	type wire = protocols.WireMessage
 	return []protocols.MessageType{
 		{Tag: tagPing, Name: "RELAY-PING", New: func() wire { return new(Ping) }},
@@ -41,9 +41,10 @@ func rosterTypes() []protocols.MessageType {
 	}
 }
 
-// verifyAsOutsider makes receivers verify the signatures in a message type by the same rule as the offline checker of
-// proofs. Otherwise a cheater could craft signatures that its partners accept, but that are invalid in a proof.
-func verifyAsOutsider(t *protocols.MessageType) {
+// useOfflineSignatureRule makes receivers verify the signatures in a message type by the same rule as the offline
+// checker of proofs. Otherwise a cheater could craft signatures that its partners accept, but that are invalid in a
+// proof.
+func useOfflineSignatureRule(t *protocols.MessageType) {
 	parts := t.Parts
 	t.Parts = func(
 		dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage,

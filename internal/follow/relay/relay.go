@@ -34,15 +34,15 @@ type Relay struct {
 	// deliveredUpdates collects the updates that the gossip node delivers while it handles one message.
 	deliveredUpdates []*pag.Update
 
-	timing                pingHistory
+	agentPings            pingHistory
 	clockConfirmed        bool               // a majority of agents agreed with the clock since startTier
 	recentHeads           [TermRounds]uint64 // the highest known ledger position at each of the last ticks
-	ticks                 uint64
+	tickCount             uint64
 	isBehind              bool
 	timelyMonitors        protocols.Group // monitors pinged at the last tick, minus those that answered late
 	lateMonitorCount      int             // number of monitors that have answered late
 	slowUntil             protocols.Time  // after slow monitor replies, the relay avoids the roster until this time
-	demand                linkMeasurements
+	linkStats             linkMeasurements
 	announcedRoundLengths roundLengthsByAgent
 
 	reportedReady bool // the value of Ping.Ready that was last sent to the agents
@@ -65,14 +65,14 @@ func New(c *Config, f follow.Config) *Relay {
 		if onEpoch != nil {
 			onEpoch(record, links)
 		}
-		r.enter(links)
+		r.enterEpoch(links)
 	}
 	f.OnBlock = func(now protocols.Time, c *smr.Certificate, pieces [][]byte) {
 		if onBlock != nil {
 			onBlock(now, c, pieces)
 		}
 		for _, piece := range pieces {
-			r.demand.blockBytes[r.ticks%TermRounds] += len(piece)
+			r.linkStats.blockBytes[r.tickCount%TermRounds] += len(piece)
 		}
 	}
 	r.follower = follow.New(f)
@@ -98,20 +98,20 @@ func (r *Relay) Traffic() pag.Traffic { return r.gossip.totalTraffic() }
 // Start implements protocols.Node. env is the outermost Env.
 func (r *Relay) Start(env protocols.Env, boot protocols.Boot) {
 	r.gossip.env = env.Sub(Path)
-	r.enter(nil)
+	r.enterEpoch(nil)
 	r.follower.Start(env, boot)
 	r.updateStanding()
 }
 
-// enter switches the relay to a new membership epoch, the last epoch in links.
-func (r *Relay) enter(links []epoch.Link) {
+// enterEpoch switches the relay to a new membership epoch, the last epoch in links.
+func (r *Relay) enterEpoch(links []epoch.Link) {
 	t := newTier(r.config, r.founding, links)
-	r.timing = make(pingHistory, len(t.agents))
+	r.agentPings = make(pingHistory, len(t.agents))
 	r.startTier(t.withScale(r.announcedRoundLengths.scale(t)))
 }
 
-// startTier stops gossip and switches to the configuration t. The relay may have signed messages under t before, so it
-// must have its clock confirmed again, as after a restart.
+// startTier stops gossip and switches to the configuration t. The relay may have signed messages under t before, so the
+// agents must confirm its clock again, as after a restart.
 func (r *Relay) startTier(t *tier) {
 	r.gossip.reset(t)
 	r.clockConfirmed, r.reportedReady, r.timelyMonitors = false, false, nil
@@ -185,7 +185,7 @@ func (r *Relay) Timeout(t protocols.Timer) {
 	case t.Kind == timerTick:
 		r.tick()
 	default:
-		r.gossip.timeout(t)
+		r.gossip.onTimeout(t)
 	}
 	r.updateStanding()
 }
@@ -193,19 +193,19 @@ func (r *Relay) Timeout(t protocols.Timer) {
 func (r *Relay) tick() {
 	g := &r.gossip
 	g.scheduleTick()
-	status, head := r.follower.Status(), &r.recentHeads[r.ticks%TermRounds]
+	status, head := r.follower.Status(), &r.recentHeads[r.tickCount%TermRounds]
 	r.isBehind, *head = status.Applied < *head, status.Head
-	r.ticks++
-	r.demand.blockBytes[r.ticks%TermRounds] = 0
+	r.tickCount++
+	r.linkStats.blockBytes[r.tickCount%TermRounds] = 0
 	if r.clockConfirmed {
 		g.prepareNextTerm()
 	}
 	round := g.tier.roundAt(g.env.Clock())
 	rosterOverdue := round%TermRounds == TermRounds-1 && g.rosters.at(g.term()+1) == nil
-	if round%pingRounds == 0 || r.isReady() != r.reportedReady || r.reportedReady && rosterOverdue {
+	if round%pingIntervalRounds == 0 || r.isReady() != r.reportedReady || r.reportedReady && rosterOverdue {
 		r.pingAgents()
 	}
-	if round%pingRounds == 0 && g.tier.isAdaptive() {
+	if round%pingIntervalRounds == 0 && g.tier.isAdaptive() {
 		r.sendDemand()
 	}
 	r.pingMonitors()
@@ -223,8 +223,8 @@ func (r *Relay) pingAgents() {
 
 func (r *Relay) onAgentPong(rank int, m *Pong) {
 	g, t := &r.gossip, r.gossip.tier
-	r.timing.add(rank, g.env.Now(), m)
-	if !r.clockConfirmed && r.timing.notReadyReason(g.env.Now(), g.env.Clock(), t.round) == "" {
+	r.agentPings.add(rank, g.env.Now(), m)
+	if !r.clockConfirmed && r.agentPings.notReadyReason(g.env.Now(), g.env.Clock(), t.roundLength) == "" {
 		// This relay may have gossiped before a restart, and must not take part in the same term twice. So skip every term
 		// for which the agents may already have signed a roster.
 		r.clockConfirmed, g.firstUnusedTerm = true, (t.roundAt(g.env.Clock())+TermRounds-viewRound)/TermRounds+1
@@ -250,7 +250,7 @@ func (r *Relay) onAgentPong(rank int, m *Pong) {
 // take part in gossip only if its answers reach the monitors in time.
 func (r *Relay) pingMonitors() {
 	g := &r.gossip
-	r.timelyMonitors, r.lateMonitorCount, r.demand.congestedMonitors = nil, 0, nil
+	r.timelyMonitors, r.lateMonitorCount, r.linkStats.congestedMonitors = nil, 0, nil
 	if c := g.rosters.at(g.term()); c != nil && g.isRunning() {
 		if plan, err := g.pag.Plans.Of(g.tier.pagEpoch(&c.Roster)); err == nil {
 			r.timelyMonitors = plan.Monitors(g.env.Self())
@@ -269,12 +269,12 @@ func (r *Relay) onMonitorPong(from protocols.NodeID, m *Pong) {
 		return
 	}
 	roundTrip := g.env.Now().Sub(m.Sent)
-	if r.noteCongestion(from, roundTrip); roundTrip < g.tier.round/2 {
+	if r.noteCongestion(from, roundTrip); roundTrip < g.tier.roundLength/2 {
 		return
 	}
 	r.timelyMonitors = r.timelyMonitors.Without(from)
 	if r.lateMonitorCount++; r.lateMonitorCount > r.config.Gossip.Monitors/2 {
-		r.slowUntil = g.env.Now().Add(TermRounds * g.tier.round)
+		r.slowUntil = g.env.Now().Add(TermRounds * g.tier.roundLength)
 		r.demandLongerRound()
 		g.withdraw("most monitors answer too slowly")
 	}
@@ -289,7 +289,7 @@ func (r *Relay) notReadyReason() string {
 	case g.env.Now() < r.slowUntil:
 		return Delay
 	}
-	return r.timing.notReadyReason(g.env.Now(), g.env.Clock(), g.tier.round)
+	return r.agentPings.notReadyReason(g.env.Now(), g.env.Clock(), g.tier.roundLength)
 }
 
 // isReady reports whether the relay should ask to be in the next roster.
@@ -312,9 +312,9 @@ func (r *Relay) updateStanding() {
 	r.standing = r.currentStanding()
 	var patience time.Duration
 	if g.isRunning() {
-		patience = g.tier.round
+		patience = g.tier.roundLength
 		for reached := 1; reached < len(g.tier.relays); reached *= r.config.Gossip.Successors + 1 {
-			patience += g.tier.round
+			patience += g.tier.roundLength
 		}
 	}
 	if patience != r.gossipWait {

@@ -214,7 +214,7 @@ func FuzzUnbundle(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if pieces := slices.Collect(unbundle(b)); len(b) > 0 {
 			require.True(t, bytes.HasSuffix(b, pieces[len(pieces)-1]), "no byte is skipped")
-			require.LessOrEqual(t, len(pieces), len(b)/lengthBytes+1)
+			require.LessOrEqual(t, len(pieces), len(b)/lengthPrefixBytes+1)
 		}
 	})
 }

@@ -40,8 +40,8 @@ func (r *Roster) continues(h protocols.Hasher, previous *Roster) bool {
 }
 
 // merge computes the roster from a quorum of valid views of one term. Admitting, suspending or barring a relay each
-// needs f+1 views, as does continuing the previous roster. The faulty agents therefore cannot decide any of this alone.
-// merge returns nil if the views require the previous roster to be continued, but that roster is missing.
+// needs f+1 views, as does continuing the previous roster. The faulty agents alone therefore cannot make any of these
+// decisions. merge returns nil if the views require the previous roster to be continued, but that roster is missing.
 func (t *tier) merge(h protocols.Hasher, views []View, previous *Certified) *Roster {
 	attested := func(claim func(v *View) bool) bool {
 		count := 0
@@ -53,7 +53,7 @@ func (t *tier) merge(h protocols.Hasher, views []View, previous *Certified) *Ros
 		return count >= t.weakQuorum()
 	}
 	listed := func(list func(v *View) []byte) []byte {
-		return bitmap(len(t.relays), func(i int) bool {
+		return newBitmap(len(t.relays), func(i int) bool {
 			return attested(func(v *View) bool { return hasBit(list(v), i) })
 		})
 	}
@@ -63,7 +63,7 @@ func (t *tier) merge(h protocols.Hasher, views []View, previous *Certified) *Ros
 		Members:   listed(func(v *View) []byte { return v.Eligible }),
 		Suspended: listed(func(v *View) []byte { return v.Suspended }),
 		Barred:    listed(func(v *View) []byte { return v.Barred }),
-		Injectors: bitmap(len(t.agents), func(rank int) bool {
+		Injectors: newBitmap(len(t.agents), func(rank int) bool {
 			return slices.ContainsFunc(views, func(v View) bool {
 				return int(v.Signature.Rank) == rank && (!v.Away || allAway)
 			})
@@ -76,7 +76,7 @@ func (t *tier) merge(h protocols.Hasher, views []View, previous *Certified) *Ros
 		}
 		r.Previous, before = previous.Roster.digest(h), previous.Roster.Members
 	}
-	r.Joined = bitmap(len(t.relays), func(i int) bool { return hasBit(r.Members, i) && !hasBit(before, i) })
+	r.Joined = newBitmap(len(t.relays), func(i int) bool { return hasBit(r.Members, i) && !hasBit(before, i) })
 	return r
 }
 
@@ -102,20 +102,20 @@ func (t *tier) isCertified(a protocols.Auth, c *Certified) bool {
 func (t *tier) pagEpoch(r *Roster) *pag.Epoch {
 	return &pag.Epoch{
 		Number: r.Record<<termBits | r.Term, First: r.Term * TermRounds, Seed: t.seed,
-		Members: selectNodes(t.relays, r.Members), Sources: t.sources, Joined: selectNodes(t.relays, r.Joined),
+		Members: selectNodes(t.relays, r.Members), Sources: t.sortedAgents, Joined: selectNodes(t.relays, r.Joined),
 	}
 }
 
-// keptRosters is the number of rosters that a node stores: for the next term, the current term, and the two past terms
-// that a verdict can still refer to.
-const keptRosters = 4
+// rosterHistorySize is the number of rosters that a node stores: for the next term, the current term, and the two past
+// terms that a verdict can still refer to.
+const rosterHistorySize = 4
 
 // rosterHistory holds the certified rosters of the latest terms of one record.
-type rosterHistory [keptRosters]*Certified
+type rosterHistory [rosterHistorySize]*Certified
 
 // at returns the roster of a term, or nil.
 func (h *rosterHistory) at(term uint64) *Certified {
-	if c := h[term%keptRosters]; c != nil && c.Roster.Term == term {
+	if c := h[term%rosterHistorySize]; c != nil && c.Roster.Term == term {
 		return c
 	}
 	return nil
@@ -124,11 +124,11 @@ func (h *rosterHistory) at(term uint64) *Certified {
 // lacks reports whether the history has no roster for the given term yet, and would store one. That is the case if the
 // term's entry in the ring buffer is empty, or holds the roster of an older term.
 func (h *rosterHistory) lacks(term uint64) bool {
-	c := h[term%keptRosters]
+	c := h[term%rosterHistorySize]
 	return c == nil || c.Roster.Term < term
 }
 
-func (h *rosterHistory) put(c *Certified) { h[c.Roster.Term%keptRosters] = c }
+func (h *rosterHistory) put(c *Certified) { h[c.Roster.Term%rosterHistorySize] = c }
 
 // latest returns the roster with the highest term, or nil.
 func (h *rosterHistory) latest() (last *Certified) {

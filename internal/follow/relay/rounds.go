@@ -16,17 +16,17 @@ const (
 	delaysPerRound = 25
 	// If the round trip to a monitor takes at least 1/congestionDivisor of a gossip round, the link has a standing queue.
 	congestionDivisor = 5
-	// congestionTerms is the number of terms for which a relay keeps asking for a longer round after congestion. The
-	// request must expire, because only trying the shorter round again can show that the congestion is over.
-	congestionTerms = 64
+	// congestionMemoryTerms is the number of terms for which a relay keeps asking for a longer round after congestion.
+	// The request must expire, because only trying the shorter round again can show that the congestion is over.
+	congestionMemoryTerms = 64
 	// termsBeforeShortening is the number of terms for which a shorter round must suffice before an agent asks for it.
 	termsBeforeShortening = 16
 	// The round grows only if at least 1/outlierDivisor of the relays need a longer round. If fewer relays need it,
 	// those relays stay out of the roster.
 	outlierDivisor = 4
 	// busyRoundBytes is the volume of blocks per round above which a congested relay does not ask for a longer round.
-	// Above this volume, the blocks cause the congestion, and not PAG's fixed overhead per round. A longer round would
-	// then only make the bursts larger and add delay.
+	// Above this volume, the congestion comes from the blocks rather than from PAG's fixed overhead per round. A longer
+	// round would then only make the bursts larger and add delay.
 	busyRoundBytes = maxBytesPerRound / 4
 )
 
@@ -48,8 +48,8 @@ func (c roundLengthsByAgent) scale(t *tier) uint8 {
 // linkMeasurements holds the measurements from which a relay derives the round length that its links need.
 type linkMeasurements struct {
 	delay time.Duration // one-way delay to a majority of the agents, as of the previous ping
-	// congestedMonitors lists the monitors whose ping replies have shown congestion since the latest tick.
-	// congestedUntil is one term after the last time that a majority of the monitors were in this list.
+	// congestedMonitors lists the monitors whose ping replies have shown congestion since the latest tick. congestedUntil
+	// is the last time that this list held a majority of the monitors, plus one term.
 	congestedMonitors protocols.Group
 	congestedUntil    protocols.Time
 	// minRound is the minimum round length to ask for: twice the latest length that proved too short. It applies until
@@ -60,7 +60,7 @@ type linkMeasurements struct {
 	blockBytes [TermRounds]int
 }
 
-func (d *linkMeasurements) ledgerIsBusy() bool {
+func (d *linkMeasurements) isLedgerBusy() bool {
 	sum := 0
 	for _, n := range d.blockBytes {
 		sum += n
@@ -73,8 +73,8 @@ func (d *linkMeasurements) ledgerIsBusy() bool {
 // It uses the lower of the last two measured delays, because the first pings include the connection setup. It also
 // ignores any increase during a state download, which saturates the relay's link.
 func (r *Relay) sendDemand() {
-	g, d := &r.gossip, &r.demand
-	delay := r.timing.majorityDelay(g.env.Now(), g.tier.round)
+	g, d := &r.gossip, &r.linkStats
+	delay := r.agentPings.majorityDelay(g.env.Now(), g.tier.roundLength)
 	if r.follower.AwaitsState() {
 		delay = min(delay, d.delay)
 	}
@@ -91,25 +91,25 @@ func (r *Relay) sendDemand() {
 // noteCongestion records whether the round trip to a monitor shows congestion. If most monitors show congestion twice
 // within one term, the relay asks for a longer round.
 func (r *Relay) noteCongestion(monitor protocols.NodeID, roundTrip time.Duration) {
-	g, d := &r.gossip, &r.demand
-	if roundTrip < g.tier.round/congestionDivisor || d.congestedMonitors.Index(monitor) >= 0 {
+	g, d := &r.gossip, &r.linkStats
+	if roundTrip < g.tier.roundLength/congestionDivisor || d.congestedMonitors.Index(monitor) >= 0 {
 		return
 	}
 	if d.congestedMonitors = append(d.congestedMonitors, monitor); len(d.congestedMonitors) == r.config.Gossip.Monitors/2+1 {
 		if g.env.Now() < d.congestedUntil {
 			r.demandLongerRound()
 		}
-		d.congestedUntil = g.env.Now().Add(TermRounds * g.tier.round)
+		d.congestedUntil = g.env.Now().Add(TermRounds * g.tier.roundLength)
 	}
 }
 
 func (r *Relay) demandLongerRound() {
-	g, d := &r.gossip, &r.demand
-	if d.ledgerIsBusy() {
+	g, d := &r.gossip, &r.linkStats
+	if d.isLedgerBusy() {
 		return
 	}
-	d.minRound = min(2*g.tier.round, g.tier.maxRound)
-	d.minRoundExpiry = g.env.Now().Add(congestionTerms * TermRounds * d.minRound)
+	d.minRound = min(2*g.tier.roundLength, g.tier.maxRound)
+	d.minRoundExpiry = g.env.Now().Add(congestionMemoryTerms * TermRounds * d.minRound)
 }
 
 // onAgentRoundLength records an agent's round length, and switches to the longest length that f+1 agents use.
@@ -131,7 +131,7 @@ func (r *Relay) onAgentRoundLength(from protocols.NodeID, m *RoundLength) {
 func (s *Source) onDemand(from protocols.NodeID, m *RoundLength) {
 	g := &s.gossip
 	s.applicants[g.tier.relayIndex(from)].neededRoundLength = time.Duration(m.Nanoseconds)
-	g.env.Send(from, &RoundLength{Nanoseconds: int64(g.tier.round)})
+	g.env.Send(from, &RoundLength{Nanoseconds: int64(g.tier.roundLength)})
 }
 
 // demandedRoundLength returns the shortest round length that is enough for more than three quarters of the relays, and
@@ -184,12 +184,12 @@ func (s *Source) onAnnouncedRoundLength(from protocols.NodeID, m *RoundLength) {
 	for i, a := range s.applicants { // reset the other fields, which depend on the old round length
 		s.applicants[i] = applicant{demandExpiry: a.demandExpiry, neededRoundLength: a.neededRoundLength}
 	}
-	g.env.Multicast(g.tier.relays, &RoundLength{Nanoseconds: int64(g.tier.round)})
+	g.env.Multicast(g.tier.relays, &RoundLength{Nanoseconds: int64(g.tier.roundLength)})
 	g.reportRoundLength()
-	s.report()
+	s.reportRoster()
 }
 
 func (g *gossip) reportRoundLength() {
-	note := fmt.Sprintf("gossip rounds now take %v", g.tier.round)
+	note := fmt.Sprintf("gossip rounds now take %v", g.tier.roundLength)
 	g.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: protocols.Nobody, Note: note})
 }

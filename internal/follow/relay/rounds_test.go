@@ -26,7 +26,7 @@ func (w *world) delayRelays(delay, duration time.Duration) {
 func (w *world) requireRound(want time.Duration) {
 	w.t.Helper()
 	for i, r := range w.relay {
-		require.Equal(w.t, want, r.gossip.tier.round, "relay %d", i)
+		require.Equal(w.t, want, r.gossip.tier.roundLength, "relay %d", i)
 	}
 	require.Equal(w.t, want, w.reports[0].Round)
 }

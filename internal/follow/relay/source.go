@@ -15,7 +15,7 @@ import (
 // Report is a source agent's summary of the current gossip term. The lists Suspended and Barred also include relays
 // that the agent has convicted after the term's roster was signed.
 type Report struct {
-	// Term is the number of the current term, scaled as if all rounds had the minimum length. Round is the current
+	// Term is the number that the current term would have if all rounds had the minimum length. Round is the current
 	// round length.
 	Term  uint64        `json:"term"`
 	Round time.Duration `json:"round_ns"`
@@ -85,7 +85,7 @@ func NewSource(c *Config, f follow.Config, h SourceHooks) *Source {
 			f.OnEpoch(record, links)
 		}
 		if len(links) > len(s.links) {
-			s.enter(links)
+			s.enterEpoch(links)
 		}
 	}
 	s.gossip.produce = func(protocols.NodeID, uint64) [][]byte { return s.outbox.take() }
@@ -98,8 +98,8 @@ func (s *Source) Traffic() pag.Traffic { return s.gossip.totalTraffic() }
 // Start implements protocols.Node. env is the outermost Env.
 func (s *Source) Start(env protocols.Env, boot protocols.Boot) {
 	s.outerEnv, s.boot, s.startedAt, s.gossip.env = env, boot, env.Clock(), env.Sub(Path)
-	s.enter(s.knownLinks())
-	s.poll()
+	s.enterEpoch(s.knownLinks())
+	s.startFollowerOrPoll()
 }
 
 // knownLinks returns the proofs of epoch changes that this agent's local replica has verified.
@@ -110,10 +110,10 @@ func (s *Source) knownLinks() []epoch.Link {
 	return s.followConfig.Known()
 }
 
-// poll starts the follower if the latest epoch has relays. Otherwise it schedules another poll.
-func (s *Source) poll() {
+// startFollowerOrPoll starts the follower if the latest epoch has relays. Otherwise it schedules another poll.
+func (s *Source) startFollowerOrPoll() {
 	if links := s.knownLinks(); len(links) > len(s.links) {
-		s.enter(links)
+		s.enterEpoch(links)
 	}
 	if len(s.gossip.tier.relays) == 0 {
 		s.follower = nil
@@ -129,8 +129,8 @@ func (s *Source) schedulePoll() {
 	s.pollTimer = s.gossip.env.SetTimer(dormantPollInterval, timerDormant, 0)
 }
 
-// enter switches the agent to a new membership epoch, the last epoch in links.
-func (s *Source) enter(links []epoch.Link) {
+// enterEpoch switches the agent to a new membership epoch, the last epoch in links.
+func (s *Source) enterEpoch(links []epoch.Link) {
 	t := newTier(s.config, s.followConfig.Founding, links)
 	s.startTier(t.withScale(s.announcedRoundLengths.scale(t)))
 	s.links, s.applicants = links, make([]applicant, len(t.relays))
@@ -139,7 +139,7 @@ func (s *Source) enter(links []epoch.Link) {
 	if len(t.relays) == 0 {
 		s.schedulePoll()
 	}
-	s.report()
+	s.reportRoster()
 }
 
 // startTier stops all gossip and voting, and switches to the configuration t.
@@ -215,7 +215,7 @@ func (s *Source) Timeout(t protocols.Timer) {
 			s.follower.Timeout(t)
 		}
 	case t.Kind == timerDormant:
-		s.poll()
+		s.startFollowerOrPoll()
 	case t.Kind == timerTick:
 		s.gossip.scheduleTick()
 		s.advanceBallot()
@@ -226,7 +226,7 @@ func (s *Source) Timeout(t protocols.Timer) {
 	case t.Kind == timerBroadcast:
 		s.endStep()
 	default:
-		s.gossip.timeout(t)
+		s.gossip.onTimeout(t)
 	}
 }
 
@@ -252,7 +252,7 @@ func (s *Source) inject(c *smr.Certificate, pieces [][]byte) {
 	}
 }
 
-func (s *Source) report() {
+func (s *Source) reportRoster() {
 	if s.hooks.OnRoster == nil {
 		return
 	}
@@ -266,7 +266,7 @@ func (s *Source) report() {
 	}
 	suspended, barred := s.excludedRelays()
 	s.hooks.OnRoster(Report{
-		Term: roster.Term << t.scale, Round: t.round,
+		Term: roster.Term << t.scale, Round: t.roundLength,
 		Active: t.hasEnoughMembers(&roster), Members: selectNodes(t.relays, roster.Members),
 		Suspended: selectNodes(t.relays, suspended), Barred: selectNodes(t.relays, barred),
 	})

@@ -16,24 +16,24 @@ import (
 const (
 	// maxScale is the maximum number of times that the gossip round length can be doubled.
 	maxScale = 7
-	// recordBits is the number of low bits of tier.id that hold the epoch number. The higher bits hold tier.scale.
-	recordBits = 20
+	// epochNumberBits is the number of low bits of tier.id that hold the epoch number. The higher bits hold tier.scale.
+	epochNumberBits = 20
 )
 
 // tier is the gossip configuration for one epoch record and one round length: the agents, the relays, their keys and
 // the schedule.
 type tier struct {
 	*Config
-	record   *epoch.Record
-	enrolled []Enrolled
-	relays   protocols.Group // ascending
-	agents   protocols.Group // by rank
-	sources  protocols.Group // the agents, ascending
-	seed     protocols.Digest
-	// round is the current round length, minRound << scale. maxRound is the longest length that the epoch record
+	record       *epoch.Record
+	enrolled     []Enrolled
+	relays       protocols.Group // ascending
+	agents       protocols.Group // by rank
+	sortedAgents protocols.Group // the agents, ascending
+	seed         protocols.Digest
+	// roundLength is the current round length, minRound << scale. maxRound is the longest length that the epoch record
 	// allows.
-	round, minRound, maxRound time.Duration
-	scale                     uint8
+	roundLength, minRound, maxRound time.Duration
+	scale                           uint8
 }
 
 // newTier returns the gossip configuration for the last epoch in links, with the minimum round length. The links must
@@ -49,10 +49,10 @@ func newTier(c *Config, founding *epoch.Record, links []epoch.Link) *tier {
 		seed = append(binary.BigEndian.AppendUint64(seed, last.Applied), last.State[:]...)
 	}
 	t.seed = sha256.Sum256(seed)
-	t.enrolled, t.round = c.Relays(t.record)
-	t.minRound, t.maxRound = t.round, t.round
+	t.enrolled, t.roundLength = c.Relays(t.record)
+	t.minRound, t.maxRound = t.roundLength, t.roundLength
 	if c.MaxRound != nil {
-		for limit := min(c.MaxRound(t.record), t.round<<maxScale); limit > 0 && 2*t.maxRound <= limit; {
+		for limit := min(c.MaxRound(t.record), t.roundLength<<maxScale); limit > 0 && 2*t.maxRound <= limit; {
 			t.maxRound *= 2
 		}
 	}
@@ -62,20 +62,20 @@ func newTier(c *Config, founding *epoch.Record, links []epoch.Link) *tier {
 	for _, id := range t.record.Group() {
 		t.agents = append(t.agents, c.Agent(id))
 	}
-	t.sources = slices.Sorted(slices.Values(t.agents))
+	t.sortedAgents = slices.Sorted(slices.Values(t.agents))
 	return t
 }
 
 // id encodes the epoch and the round length as one number, which all signed messages contain. At the minimum round
 // length, it equals the epoch number.
-func (t *tier) id() uint64 { return uint64(t.scale)<<recordBits | t.record.Epoch }
+func (t *tier) id() uint64 { return uint64(t.scale)<<epochNumberBits | t.record.Epoch }
 
 func (t *tier) isAdaptive() bool { return t.maxRound > t.minRound }
 
 // withScale returns a copy of t whose round length is minRound << scale.
 func (t *tier) withScale(scale uint8) *tier {
 	other := *t
-	other.scale, other.round = scale, t.minRound<<scale
+	other.scale, other.roundLength = scale, t.minRound<<scale
 	return &other
 }
 
@@ -116,22 +116,22 @@ func (t *tier) uniqueQuorum() int {
 
 // roundAt returns the round at a wall-clock time. Times before the start count as round 0.
 func (t *tier) roundAt(clock protocols.Time) uint64 {
-	return uint64(max(clock.Sub(t.Gossip.Start), 0) / t.round)
+	return uint64(max(clock.Sub(t.Gossip.Start), 0) / t.roundLength)
 }
 
 func (t *tier) termAt(clock protocols.Time) uint64 { return t.roundAt(clock) / TermRounds }
 
-func (t *tier) startOf(term uint64) protocols.Time {
-	return t.Gossip.Start.Add(time.Duration(term*TermRounds) * t.round)
+func (t *tier) termStartTime(term uint64) protocols.Time {
+	return t.Gossip.Start.Add(time.Duration(term*TermRounds) * t.roundLength)
 }
 
 // untilTick returns the time until the next tick of the roster protocol. A tick occurs 60% of the way through each
 // round, when the gossip exchanges are normally over and the links are idle.
 func (t *tier) untilTick(clock protocols.Time) time.Duration {
-	phase := (clock.Sub(t.Gossip.Start)%t.round + t.round) % t.round
-	d := t.round*6/10 - phase
-	if d < t.round/10 {
-		d += t.round
+	phase := (clock.Sub(t.Gossip.Start)%t.roundLength + t.roundLength) % t.roundLength
+	d := t.roundLength*6/10 - phase
+	if d < t.roundLength/10 {
+		d += t.roundLength
 	}
 	return d
 }
@@ -140,7 +140,7 @@ func (t *tier) untilTick(clock protocols.Time) time.Duration {
 // that node or proof.
 func (t *tier) pagConfig(genesis *pag.Epoch) (*pag.Config, error) {
 	c := t.Gossip
-	c.Genesis, c.Round, c.Certified, c.Reliable = genesis, t.round, nil, true
+	c.Genesis, c.Round, c.Certified, c.Reliable = genesis, t.roundLength, nil, true
 	c.Committee, c.Faulty = t.agents, int(t.record.F)
 	return &c, c.Check()
 }

@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// pingRounds is the number of rounds between pings to the agents.
-	pingRounds = 2
-	// keptSamples is the number of samples kept per agent. The sample with the shortest round trip is used, because it
-	// has the least queueing delay.
-	keptSamples = 4
+	// pingIntervalRounds is the number of rounds between pings to the agents.
+	pingIntervalRounds = 2
+	// samplesPerAgent is the number of samples kept per agent. The sample with the shortest round trip is used, because
+	// it has the least queueing delay.
+	samplesPerAgent = 4
 	// PAG tolerates a one-way delay and a clock error below round/toleranceDivisor.
 	toleranceDivisor = 20
 )
@@ -32,7 +32,7 @@ type pingHistory [][]pingSample
 
 func (t pingHistory) add(rank int, now protocols.Time, m *Pong) {
 	if delay := now.Sub(m.Sent) / 2; delay >= 0 {
-		kept := t[rank][max(len(t[rank])-keptSamples+1, 0):]
+		kept := t[rank][max(len(t[rank])-samplesPerAgent+1, 0):]
 		t[rank] = append(kept, pingSample{at: now, delay: delay, clockOffset: m.Clock.Sub(now) + delay})
 	}
 }
@@ -43,7 +43,7 @@ func (t pingHistory) fastestSamples(now protocols.Time, round time.Duration) (li
 	for _, samples := range t {
 		var best *pingSample
 		for i, s := range samples {
-			if now.Sub(s.at) <= keptSamples*pingRounds*round && (best == nil || s.delay <= best.delay) {
+			if now.Sub(s.at) <= samplesPerAgent*pingIntervalRounds*round && (best == nil || s.delay <= best.delay) {
 				best = &samples[i]
 			}
 		}

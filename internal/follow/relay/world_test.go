@@ -167,7 +167,7 @@ func (w *world) tier() *tier { return newTier(w.config, w.founding, w.links) }
 type node interface {
 	protocols.Node
 	protocols.Bounded
-	enter([]epoch.Link)
+	enterEpoch([]epoch.Link)
 }
 
 // controlledNode wraps a node so that a test can run code on the node's event loop.
@@ -182,7 +182,7 @@ func (p controlledNode) Gossip() *pag.Node { return &p.g.pag }
 func (p controlledNode) Timeout(t protocols.Timer) {
 	p.node.Timeout(t)
 	if p.g.tier.record.Epoch < uint64(len(p.w.links)) {
-		p.enter(p.w.links)
+		p.enterEpoch(p.w.links)
 	}
 	if act := p.w.actions[p.g.env.Self()]; act != nil {
 		delete(p.w.actions, p.g.env.Self())

@@ -4,7 +4,7 @@
 // take as few bytes as possible, and use the signed or unsigned format that matches their Go type. Accepted input is
 // therefore canonical, and callers need not re-encode it to check.
 //
-// The command in the subdirectory strict rewrites generated codecs, so that they call these functions instead of
+// The command in the subdirectory "strict" rewrites generated codecs, so that they call these functions instead of
 // msgp's.
 package canonical
 

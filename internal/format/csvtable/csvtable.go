@@ -5,10 +5,10 @@
 // The header line lists the column names, in any order and letter case. Title lines may precede it. Unknown columns are
 // ignored. However, if an unknown name resembles a known column that is missing, the reader reports a misspelling.
 //
-// The text is UTF-8 or UTF-16. The cell separator is a comma, semicolon, tab or bar. It is detected from the header, or
-// from a line such as "sep=;". Numbers may have a decimal comma, thousands separators, an exponent or a redundant ".0".
-// Placeholders such as NaN count as empty cells. Empty lines, empty columns and an unnamed first column of row numbers
-// are ignored.
+// The text is UTF-8 or UTF-16. The cell separator is a comma, semicolon, tab or vertical bar. It is detected from the
+// header, or from a line such as "sep=;". Numbers may have a decimal comma, thousands separators, an exponent or a
+// redundant ".0". Placeholders such as NaN count as empty cells. Empty lines, empty columns and an unnamed first column
+// of row numbers are ignored.
 //
 // An ambiguous value is an error that names the line, column and value. This package is not used for the tables that
 // edgebft itself writes, because they have a fixed format.
@@ -79,12 +79,12 @@ func newReader(r *Reader, data []byte) (*Reader, error) {
 // open decodes a file and reads its header into r.cells. The header is the line to which the given scoring function
 // assigns the highest score. If the file is empty, r.cells stays nil.
 func (r *Reader) open(data []byte, score func(tableStart) int) (tableStart, error) {
-	text, line, err := decode(data)
+	text, line, err := decodeText(data)
 	if err != nil {
 		r.line = line
 		return tableStart{}, r.errorf("%v", err)
 	}
-	s, _ := findStart(text, score)
+	s, _ := findTableStart(text, score)
 	r.start = s
 	r.Rewind()
 	return s, r.err

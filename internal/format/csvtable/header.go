@@ -21,10 +21,10 @@ type tableStart struct {
 	separator rune
 }
 
-// findStart returns the line and separator with the highest score, and that score. The earliest candidate wins a tie.
-// The scoring function receives the text starting at the candidate line. If all scores are 0, the table starts at the
-// top, with the separator that splits its first line into the most cells.
-func findStart(text string, score func(tableStart) int) (best tableStart, highest int) {
+// findTableStart returns the line and separator with the highest score, and that score. The earliest candidate wins a
+// tie. The scoring function receives the text starting at the candidate line. If all scores are 0, the table starts at
+// the top, with the separator that splits its first line into the most cells.
+func findTableStart(text string, score func(tableStart) int) (best tableStart, highest int) {
 	possible := separators
 	line, rest, _ := strings.Cut(text, "\n")
 	if mark, ok := strings.CutPrefix(strings.ToLower(strings.Trim(line, `" `)), "sep="); ok {
@@ -56,8 +56,8 @@ func findStart(text string, score func(tableStart) int) (best tableStart, highes
 	return best, highest
 }
 
-// knownColumnScorer returns a scoring function for findStart. The function counts the known column names in a candidate
-// header line.
+// knownColumnScorer returns a scoring function for findTableStart. The function counts the known column names in a
+// candidate header line.
 func knownColumnScorer(known []string) func(tableStart) int {
 	return func(s tableStart) (n int) {
 		line, _, _ := strings.Cut(s.text, "\n")
@@ -76,11 +76,11 @@ func knownColumnScorer(known []string) func(tableStart) int {
 
 // CountColumns returns how many of the given column names the header of a table has.
 func CountColumns(data []byte, names ...string) int {
-	text, _, err := decode(data)
+	text, _, err := decodeText(data)
 	if err != nil {
 		return 0
 	}
-	_, n := findStart(text, knownColumnScorer(names))
+	_, n := findTableStart(text, knownColumnScorer(names))
 	return n
 }
 

@@ -27,19 +27,19 @@ var (
 // Column 0 of the reader is the label column, and column i is the item names[i]. The items are in header order if the
 // label column comes first in the file, and otherwise in row order.
 //
-// A column without a matching row is ignored if it holds text, row numbers or a summary such as "mean". Any other such
-// column counts as an item, because a triangular matrix may omit its last row.
+// A column without a matching row is ignored if it holds text, row numbers or a summary such as "mean". Any other
+// column without a matching row counts as an item, because a triangular matrix may omit its last row.
 func NewMatrix(file string, data []byte, key func(string) string, unit string) (r *Reader, names []string, err error) {
 	r = &Reader{file: file, unit: unit}
 	return r.openMatrix(data, key, maxMatrixRows, func(table [][]string, label int) []int {
-		r.trimUnits(table[1:], label)
+		r.trimUnitsFromRows(table[1:], label)
 		return itemColumns(table, label, key)
 	})
 }
 
-// trimUnits removes the unit suffix from all cells outside the label column, provided that most cells with a value have
-// the suffix.
-func (r *Reader) trimUnits(rows [][]string, label int) {
+// trimUnitsFromRows removes the unit suffix from all cells outside the label column, provided that most cells with a
+// value have the suffix.
+func (r *Reader) trimUnitsFromRows(rows [][]string, label int) {
 	var cells []*string
 	without := 0
 	for _, row := range rows {
@@ -77,7 +77,7 @@ func (r *Reader) openMatrix(
 ) (*Reader, []string, error) {
 	r.line, r.rowNumberColumn, r.decimalMark = 1, -1, '.'
 	s, err := r.open(data, func(s tableStart) int {
-		_, matches := labelColumn(readFirstRows(s, rows), key)
+		_, matches := findLabelColumn(readFirstRows(s, rows), key)
 		return matches
 	})
 	if err != nil {
@@ -87,7 +87,7 @@ func (r *Reader) openMatrix(
 		return nil, nil, r.errorf("the table is empty; the first line must name the columns, and the first cell of each other line its row")
 	}
 	table := readFirstRows(s, rows)
-	label, _ := labelColumn(table, key)
+	label, _ := findLabelColumn(table, key)
 	r.headerNames = slices.Clone(r.cells)
 	if r.headerNames[label] == "" { // the header cell of the label column may be empty
 		r.headerNames[label] = "row"
@@ -111,9 +111,9 @@ func readFirstRows(s tableStart, rows int) (table [][]string) {
 	return table
 }
 
-// labelColumn finds the column that holds the row labels: the column with the most cells that match another column's
-// title. It returns the column's index and the number of matched titles.
-func labelColumn(table [][]string, key func(string) string) (label, matches int) {
+// findLabelColumn finds the column that holds the row labels: the column with the most cells that match another
+// column's title. It returns the column's index and the number of matched titles.
+func findLabelColumn(table [][]string, key func(string) string) (label, matches int) {
 	if len(table) == 0 {
 		return 0, 0
 	}

@@ -11,8 +11,9 @@ import (
 	"unicode/utf8"
 )
 
-// decode returns a file's text as UTF-8 with Unix line endings. After an error, line is the number of the invalid line.
-func decode(data []byte) (text string, line int, err error) {
+// decodeText returns a file's text as UTF-8 with Unix line endings. After an error, line is the number of the invalid
+// line.
+func decodeText(data []byte) (text string, line int, err error) {
 	if order := utf16ByteOrder(data); order != nil {
 		units := make([]uint16, len(data)/2)
 		for i := range units {

@@ -17,29 +17,29 @@ import (
 const maxFileBytes = 4 << 20
 
 var (
-	groupSuffix  = regexp.MustCompile(`^(..+):([A-Za-z_][\w-]*)$`)
-	explicitPath = regexp.MustCompile(`^(@|(\.{0,2}|~|[A-Za-z]:)[/\\])`)
-	// likelyPath matches a path separator, or a file extension that is not also a top-level domain.
-	likelyPath = regexp.MustCompile(`(?i)[/\\]|\.(txt|ini|cfg|csv|json|ya?ml)$`)
+	groupSuffixPattern  = regexp.MustCompile(`^(..+):([A-Za-z_][\w-]*)$`)
+	explicitPathPattern = regexp.MustCompile(`^(@|(\.{0,2}|~|[A-Za-z]:)[/\\])`)
+	// likelyPathPattern matches a path separator, or a file extension that is not also a top-level domain.
+	likelyPathPattern = regexp.MustCompile(`(?i)[/\\]|\.(txt|ini|cfg|csv|json|ya?ml)$`)
 )
 
 // parseFileReference reports whether a value names a file, as FILE or FILE:GROUP. A plain word counts as a host name
 // even if a file of that name exists.
 func parseFileReference(value string) (path, group string, ok bool) {
 	path = strings.TrimPrefix(value, "@")
-	if m := groupSuffix.FindStringSubmatch(path); m != nil && !exists(path) {
+	if m := groupSuffixPattern.FindStringSubmatch(path); m != nil && !fileExists(path) {
 		path, group = m[1], m[2]
 	}
-	if explicitPath.MatchString(value) || likelyPath.MatchString(path) && exists(path) {
+	if explicitPathPattern.MatchString(value) || likelyPathPattern.MatchString(path) && fileExists(path) {
 		return path, group, true
 	}
 	return "", "", false
 }
 
 // ShadowsFile reports whether a file exists that has the same name as the host. The user may have meant that file.
-func ShadowsFile(host string) bool { return exists(host) }
+func ShadowsFile(host string) bool { return fileExists(host) }
 
-func exists(path string) bool {
+func fileExists(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && !info.IsDir()
 }

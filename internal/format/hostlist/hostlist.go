@@ -80,7 +80,7 @@ func parse(value, noun string, format func(host) (string, error)) ([]string, err
 	list := make([]string, len(hosts))
 	for i, h := range hosts {
 		if list[i], err = format(h); err != nil {
-			if m := groupSuffix.FindStringSubmatch(value); m != nil && h.name == value && exists(m[1]) {
+			if m := groupSuffixPattern.FindStringSubmatch(value); m != nil && h.name == value && fileExists(m[1]) {
 				err = fmt.Errorf("to read the inventory, write ./%s", value)
 			}
 			return nil, h.line.wrapError(fmt.Errorf("%q is not a valid %s: %w", h.name, noun, err))
@@ -105,7 +105,7 @@ func hostsOf(value string) (_ []host, err error) {
 	case group != "" || slices.ContainsFunc(lines, isInventoryLine):
 		return inventoryHosts(lines, group)
 	}
-	return listedHosts(lines, isFile && len(lines) > 1)
+	return parsePlainList(lines, isFile && len(lines) > 1)
 }
 
 func splitLines(text string, numbered bool) (lines []line) {
@@ -124,9 +124,9 @@ func splitLines(text string, numbered bool) (lines []line) {
 	return lines
 }
 
-// listedHosts parses a plain list of hosts. If onePerLine is set, a line may name only one host, so that the columns of
-// a table such as /etc/hosts are not mistaken for hosts.
-func listedHosts(lines []line, onePerLine bool) (hosts []host, err error) {
+// parsePlainList parses a plain list of hosts. If onePerLine is set, a line may name only one host, so that the columns
+// of a table such as /etc/hosts are not mistaken for hosts.
+func parsePlainList(lines []line, onePerLine bool) (hosts []host, err error) {
 	for i, l := range lines {
 		if i > 0 && !strings.HasSuffix(lines[i-1].text, ",") { // a separator may follow the line break
 			l.text = strings.TrimPrefix(l.text, ",")
@@ -140,7 +140,7 @@ func listedHosts(lines []line, onePerLine bool) (hosts []host, err error) {
 				entries[1], entries[0]))
 		}
 		for _, entry := range entries {
-			names, err := expand(entry, maxHosts-len(hosts))
+			names, err := expandRanges(entry, maxHosts-len(hosts))
 			if err != nil {
 				return nil, l.wrapError(err)
 			}
@@ -152,13 +152,13 @@ func listedHosts(lines []line, onePerLine bool) (hosts []host, err error) {
 	return hosts, nil
 }
 
-var entryOrSeparator = regexp.MustCompile(`(\[[^\[\]]*\]|[^,;\s\pZ])+|[,;]`)
+var entryOrSeparatorPattern = regexp.MustCompile(`(\[[^\[\]]*\]|[^,;\s\pZ])+|[,;]`)
 
 // splitEntries splits text at commas, semicolons and white space outside brackets, and removes quotes. A trailing
 // separator is allowed. Any other empty entry is an error, because it usually comes from an unset shell variable.
 func splitEntries(text string) (entries []string, err error) {
 	afterEntry := false
-	for _, token := range entryOrSeparator.FindAllString(strings.ReplaceAll(text, `"`, ""), -1) {
+	for _, token := range entryOrSeparatorPattern.FindAllString(strings.ReplaceAll(text, `"`, ""), -1) {
 		isEntry := token != "," && token != ";"
 		if isEntry {
 			entries = append(entries, strings.Trim(token, "'"))

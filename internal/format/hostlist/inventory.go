@@ -16,13 +16,13 @@ import (
 const maxGroups = 256
 
 var (
-	sectionHeader = regexp.MustCompile(`^\[\s*([A-Za-z_][\w.-]*)(?::(\w+))?\s*\]\s*(;.*)?$`)
-	quotedWord    = regexp.MustCompile(`("[^"]*"|'[^']*'|\{\{.*?\}\}|[^\s\pZ])+`)
-	hostWithPort  = regexp.MustCompile(`^((?:\[[^\]]*\]|[^:])+):(\d+)$`)
+	sectionHeaderPattern = regexp.MustCompile(`^\[\s*([A-Za-z_][\w.-]*)(?::(\w+))?\s*\]\s*(;.*)?$`)
+	quotedWordPattern    = regexp.MustCompile(`("[^"]*"|'[^']*'|\{\{.*?\}\}|[^\s\pZ])+`)
+	hostWithPortPattern  = regexp.MustCompile(`^((?:\[[^\]]*\]|[^:])+):(\d+)$`)
 )
 
 func isInventoryLine(l line) bool {
-	return l.number > 0 && sectionHeader.MatchString(l.text) || strings.Contains(l.text, "=")
+	return l.number > 0 && sectionHeaderPattern.MatchString(l.text) || strings.Contains(l.text, "=")
 }
 
 // inventory is an Ansible inventory in INI format.
@@ -70,10 +70,10 @@ func inventoryHosts(lines []line, selected string) ([]host, error) {
 func (v *inventory) read(lines []line) (err error) {
 	g, kind := v.groups["all"], ""
 	for _, l := range lines {
-		switch m := sectionHeader.FindStringSubmatch(l.text); {
+		switch m := sectionHeaderPattern.FindStringSubmatch(l.text); {
 		case m != nil:
 			kind = m[2]
-			g, err = v.section(m[1], kind)
+			g, err = v.groupForSection(m[1], kind)
 		case kind == "vars":
 			err = g.vars.set(l.text, l)
 		case kind == "children":
@@ -88,7 +88,7 @@ func (v *inventory) read(lines []line) (err error) {
 	return nil
 }
 
-func (v *inventory) section(name, kind string) (*group, error) {
+func (v *inventory) groupForSection(name, kind string) (*group, error) {
 	if !slices.Contains([]string{"", "hosts", "vars", "children"}, kind) {
 		return nil, fmt.Errorf("%q is not a valid section type; write vars or children", kind)
 	}
@@ -102,11 +102,11 @@ func (v *inventory) section(name, kind string) (*group, error) {
 }
 
 func (v *inventory) addHosts(g *group, l line) error {
-	words, vars := quotedWord.FindAllString(l.text, -1), variables{}
+	words, vars := quotedWordPattern.FindAllString(l.text, -1), variables{}
 	if strings.Contains(words[0], "=") {
 		return errors.New("a variable without a host belongs in a section such as [all:vars]")
 	}
-	if m := hostWithPort.FindStringSubmatch(words[0]); m != nil {
+	if m := hostWithPortPattern.FindStringSubmatch(words[0]); m != nil {
 		words[0], vars["port"] = m[1], line{m[2], l.number}
 	}
 	for _, word := range words[1:] {
@@ -114,7 +114,7 @@ func (v *inventory) addHosts(g *group, l line) error {
 			return err
 		}
 	}
-	names, err := expand(strings.Trim(words[0], `"'`), maxHosts-v.entryCount)
+	names, err := expandRanges(strings.Trim(words[0], `"'`), maxHosts-v.entryCount)
 	v.entryCount += len(names)
 	for _, name := range names {
 		own := maps.Clone(vars)

@@ -13,20 +13,20 @@ import (
 const maxEntryBytes = 1024
 
 var (
-	// bracketedHost matches brackets that enclose a whole address or name, as in [::1]:7000.
-	bracketedHost = regexp.MustCompile(`^([^\[\]]*[@/])?\[[^\[\]]*\](:\w*)?$`)
-	numberRange   = regexp.MustCompile(`^(\d{1,9})(?:[-:](\d{1,9})(?::([1-9]\d{0,8}))?)?$`)
-	letterRange   = regexp.MustCompile(`^([a-z][-:][a-z]|[A-Z][-:][A-Z])$`)
+	// bracketedHostPattern matches brackets that enclose a whole address or name, as in [::1]:7000.
+	bracketedHostPattern = regexp.MustCompile(`^([^\[\]]*[@/])?\[[^\[\]]*\](:\w*)?$`)
+	numberRangePattern   = regexp.MustCompile(`^(\d{1,9})(?:[-:](\d{1,9})(?::([1-9]\d{0,8}))?)?$`)
+	letterRangePattern   = regexp.MustCompile(`^([a-z][-:][a-z]|[A-Z][-:][A-Z])$`)
 )
 
-// expand returns the names that an entry stands for, or errTooManyHosts if there are more than limit names.
-func expand(entry string, limit int) ([]string, error) {
+// expandRanges returns the names that an entry stands for, or errTooManyHosts if there are more than limit names.
+func expandRanges(entry string, limit int) ([]string, error) {
 	switch {
 	case limit < 1:
 		return nil, errTooManyHosts
 	case len(entry) > maxEntryBytes:
 		return nil, fmt.Errorf("an entry has %d bytes; the maximum is %d", len(entry), maxEntryBytes)
-	case bracketedHost.MatchString(entry):
+	case bracketedHostPattern.MatchString(entry):
 		return []string{entry}, nil
 	}
 	names := []string{""}
@@ -59,12 +59,12 @@ func rangeValues(ranges string, limit int) (values []string, err error) {
 	for part := range strings.SplitSeq(ranges, ",") {
 		part = strings.TrimSpace(part)
 		first, last, step, format := 0, -1, 1, "%c"
-		if m := numberRange.FindStringSubmatch(part); m != nil {
+		if m := numberRangePattern.FindStringSubmatch(part); m != nil {
 			first, _ = strconv.Atoi(m[1]) // cannot fail: the pattern allows at most nine digits
 			last, _ = strconv.Atoi(cmp.Or(m[2], m[1]))
 			step, _ = strconv.Atoi(cmp.Or(m[3], "1"))
 			format = fmt.Sprintf("%%0%dd", len(m[1]))
-		} else if letterRange.MatchString(part) {
+		} else if letterRangePattern.MatchString(part) {
 			first, last = int(part[0]), int(part[2])
 		}
 		if last < first {

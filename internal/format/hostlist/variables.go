@@ -16,21 +16,21 @@ import (
 type variables map[string]line
 
 var (
-	supportedVariable = regexp.MustCompile(`^ansible_(?:ssh_)?(host|user|port|connection)$`)
-	// nonConnectionVariable matches the variables of Ansible that do not affect the connection.
-	nonConnectionVariable = regexp.MustCompile(`^ansible_(become|sudo|shell_|remote_tmp|.*(interpreter|pipelining)$)`)
-	literalPattern        = regexp.MustCompile(`^[^-\s{}][^\s{}]*$`)
+	supportedVariablePattern = regexp.MustCompile(`^ansible_(?:ssh_)?(host|user|port|connection)$`)
+	// nonConnectionVariablePattern matches the variables of Ansible that do not affect the connection.
+	nonConnectionVariablePattern = regexp.MustCompile(`^ansible_(become|sudo|shell_|remote_tmp|.*(interpreter|pipelining)$)`)
+	literalPattern               = regexp.MustCompile(`^[^-\s{}][^\s{}]*$`)
 )
 
 func (v variables) set(assignment string, at line) error {
 	key, value, ok := strings.Cut(assignment, "=")
 	key = strings.TrimSpace(key)
-	switch m := supportedVariable.FindStringSubmatch(key); {
+	switch m := supportedVariablePattern.FindStringSubmatch(key); {
 	case !ok:
 		return fmt.Errorf("%q is not a valid variable; write KEY=VALUE, and one host per line", key)
 	case m != nil:
 		v[m[1]] = line{strings.Trim(strings.TrimSpace(value), `"'`), at.number}
-	case strings.HasPrefix(key, "ansible_") && !nonConnectionVariable.MatchString(key):
+	case strings.HasPrefix(key, "ansible_") && !nonConnectionVariablePattern.MatchString(key):
 		v["unsupported"] = line{key, at.number}
 	}
 	return nil

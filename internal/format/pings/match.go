@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// An error about an unknown name suggests at most maxSuggestions names, within an edit distance of maxEdits.
-const maxSuggestions, maxEdits = 8, 3
+// An error about an unknown name suggests at most maxSuggestions names, within an edit distance of maxEditDistance.
+const maxSuggestions, maxEditDistance = 8, 3
 
 // asciiReplacer replaces the Latin letters that Unicode does not decompose into a base and an accent.
 var asciiReplacer = strings.NewReplacer("ø", "o", "ł", "l", "đ", "d", "ð", "d", "æ", "ae", "œ", "oe", "þ", "th")
@@ -76,7 +76,7 @@ func Find(wanted string, names []string) (int, error) {
 // names that contain key, are a prefix of key, or have the smallest edit distance to key. If no name is similar, it
 // lists all names.
 func suggest(key string, names []string) string {
-	for edits := range min(len(key)/2, maxEdits) + 1 {
+	for edits := range min(len(key)/2, maxEditDistance) + 1 {
 		near := filter(names, func(name string) bool {
 			isClose := func(part string) bool { return csvtable.WithinEdits([]rune(looseKey(part)), []rune(key), edits) }
 			return strings.Contains(looseKey(name), key) || strings.HasPrefix(key, looseKey(name)) ||

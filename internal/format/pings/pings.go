@@ -5,8 +5,8 @@
 //
 // Round trips are in milliseconds. A matrix needs only one direction per pair; if both are given, their mean is used. A
 // diagonal cell is the round trip between two hosts of that site; if it is empty or 0, a default is assumed. A list may
-// have several pings per pair, of which the median is used. It may also have a column at_s: the time, in seconds since
-// the start of the run, from which the value applies.
+// have several pings per pair, of which the median is used. The list may also have a column at_s: the time, in seconds
+// since the start of the run, from which the value applies.
 //
 // Site names are compared without regard to letter case and Unicode normalization. Package csvtable documents how title
 // lines, the order of columns and extra columns are handled.
@@ -34,8 +34,8 @@ const (
 	maxRTTMillis = 600_000
 	// defaultLocalRTT is the round trip within a site, if it was not measured.
 	defaultLocalRTT = 300 * time.Microsecond
-	// maxAsymmetry is the largest accepted ratio between the pings in the two directions of a path.
-	maxAsymmetry = 4
+	// maxAsymmetryRatio is the largest accepted ratio between the pings in the two directions of a path.
+	maxAsymmetryRatio = 4
 	// minSamplesForP99 is the number of pings needed to estimate a 99th percentile.
 	minSamplesForP99 = 100
 	// maxP99Ratio is the largest ratio of the 99th percentile to the median that a topology allows.
@@ -51,9 +51,9 @@ func newPair(a, b int) sitePair { return sitePair{min(a, b), max(a, b)} }
 // at the same time.
 type rttSamples map[sitePair][]int64
 
-// Topology converts a table of round trips to a topology file. file is used in error messages. If the parameter wanted
-// is not empty (see Find for how its names are matched), the topology has only the sites that it lists, and the values
-// of other sites are not checked.
+// Topology converts a table of round trips to a topology file. file is used in error messages. If the list "wanted" is
+// not empty, the topology has only the listed sites, and the values of other sites are not checked. [Find] describes
+// how site names are matched.
 func Topology(file string, data []byte, wanted ...string) (source []byte, err error) {
 	switch columns := pingListColumns(data); {
 	case columns != nil:
@@ -154,7 +154,7 @@ func readRows(r *csvtable.Reader, s *sites, columns []int) (measured rttSamples,
 			}
 			path := newPair(from, to)
 			for _, other := range measured[path] {
-				if us > maxAsymmetry*other || other > maxAsymmetry*us {
+				if us > maxAsymmetryRatio*other || other > maxAsymmetryRatio*us {
 					r.Failf(column, "is %s ms from %s, and %s ms in the other direction; they differ too much for pings of one path", r.Text(column), r.Text(0), formatMillis(other))
 				}
 			}

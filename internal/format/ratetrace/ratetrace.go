@@ -2,10 +2,10 @@
 
 // Package ratetrace reads recordings of a link's capacity.
 //
-// [Parse] accepts two formats. A Mahimahi trace has one time in milliseconds per line, at which the link can deliver
-// 1,500 bytes. A CSV table has a column of times and a column of rates; each rate applies until the time in the next
-// row. The last row lasts as long as the row before it. [Encode] and [Decode] convert the result to and from one line
-// of text.
+// [Parse] accepts two formats. In a Mahimahi trace, each line is a timestamp in milliseconds at which the link can
+// deliver 1,500 bytes. A CSV table has a column of times and a column of rates; each rate applies until the time in the
+// next row. The last row lasts as long as the row before it. [Encode] and [Decode] convert the result to and from one
+// line of text.
 package ratetrace
 
 import (
@@ -22,9 +22,9 @@ type Step struct{ Millis, Bytes int64 }
 
 // Limits of a trace.
 const (
-	maxFileBytes = 64 << 20 // bytes
-	MaxRate      = 40e9     // bit/s
-	maxMillis    = 1000 * 3_600_000
+	maxFileBytes      = 64 << 20 // bytes
+	MaxRate           = 40e9     // bit/s
+	maxDurationMillis = 1000 * 3_600_000
 )
 
 // mahimahiPacketBytes is the number of IP bytes that one line of a Mahimahi trace stands for.
@@ -71,7 +71,7 @@ func Parse(file string, data []byte, direction string) ([]Step, error) {
 func Check(steps []Step) error {
 	var millis, bytes int64
 	for _, s := range steps {
-		if s.Millis < 1 || s.Millis > maxMillis-millis {
+		if s.Millis < 1 || s.Millis > maxDurationMillis-millis {
 			return fmt.Errorf("a step lasts %d ms; each must last at least 1 ms, and the trace at most 1000h", s.Millis)
 		}
 		if s.Bytes < 0 || s.Bytes > s.Millis*(MaxRate/8000) {
@@ -91,7 +91,7 @@ func parseMahimahi(r *csvtable.Reader) (steps []Step, _ error) {
 	const format = "a file with one column is a Mahimahi trace, which lists ascending times in milliseconds"
 	var last, atZero int64
 	for r.Next() {
-		at, ok := r.Number(0, 0, maxMillis)
+		at, ok := r.Number(0, 0, maxDurationMillis)
 		switch {
 		case !ok:
 		case at < last:
@@ -116,8 +116,8 @@ func parseMahimahi(r *csvtable.Reader) (steps []Step, _ error) {
 	return steps, nil
 }
 
-// unit is a unit with which a column name can end. The field names holds the unit's spellings, separated by spaces.
-// Multiplying a value in this unit by 10^decimals converts it to ms or bit/s.
+// unit is a unit of measurement that can be the suffix of a column name. The field names holds the unit's spellings,
+// separated by spaces. Multiplying a value in this unit by 10^decimals converts it to ms or bit/s.
 type unit struct {
 	names    string
 	decimals int
@@ -169,7 +169,7 @@ func parseTable(file string, data []byte, direction string) (steps []Step, _ err
 	if name := r.Spelling(1); strings.Contains(name, "Bps") {
 		return nil, fmt.Errorf("%s: column %q is in bytes per second; multiply it by 8, and write bps for Bps", file, name)
 	}
-	// millibits is the capacity of less than one byte that the previous steps left over, in thousandths of a bit.
+	// millibits is the capacity left over from the previous steps, in thousandths of a bit. It is less than one byte.
 	last, rate, millis, millibits := int64(-1), int64(0), int64(1000), int64(0)
 	closeStep := func() {
 		millibits += rate % 8000 * millis

@@ -4,8 +4,9 @@
 // null, a repeated key or a value out of range is an error. The message gives the file, line and column, the value, the
 // allowed values and the most similar valid name.
 //
-// The field tags of a Go struct describe a file's format. The same tags drive decoding, the JSON Schema, the canonical
-// form that identifies a suite's cells, and the file with all resolved values that is written next to results:
+// The field tags of a Go struct describe a file's format. The same tags drive decoding, the JSON Schema and two
+// encodings. One encoding is the canonical form, which identifies the cells of an experiment suite. The other lists all
+// resolved values, and is written next to the results. The tags are:
 //
 //	key:"rate"        the key; a field without one is not part of the file
 //	doc:"..."         one line for the schema

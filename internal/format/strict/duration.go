@@ -11,12 +11,12 @@ import (
 )
 
 // DurationTermPattern matches one number with its unit, such as 5ms or "30 days", in a JSON schema.
-const DurationTermPattern = `([0-9]+(,[0-9]{3})*(\.[0-9]+)?[` + spaces + `]*` +
-	`(ns|us|µs|ms|s|m|min|h|d|(millisecond|second|minute|hour|day)s?)[` + spaces + `]*)`
+const DurationTermPattern = `([0-9]+(,[0-9]{3})*(\.[0-9]+)?[` + spaceChars + `]*` +
+	`(ns|us|µs|ms|s|m|min|h|d|(millisecond|second|minute|hour|day)s?)[` + spaceChars + `]*)`
 
-// spaces lists the characters that may surround a unit. It includes the no-break space, because text that is copied
+// spaceChars lists the characters that may surround a unit. It includes the no-break space, because text that is copied
 // from a web page may contain that character.
-const spaces = " \u00a0"
+const spaceChars = " \u00a0"
 
 var durationUnits = []unit{
 	{"ns", 1, 1},
@@ -31,9 +31,9 @@ var durationUnits = []unit{
 
 var (
 	unitSymbols = map[string]string{"millisecond": "ms", "second": "s", "minute": "m", "hour": "h", "day": "d"}
-	// clockPattern matches the form 12:30, which many people use for minutes and seconds.
-	clockPattern     = regexp.MustCompile(`^0?([0-9]+):0?([0-9]{1,2})$`)
-	thousandsPattern = regexp.MustCompile(`^[1-9][0-9]{0,2}(,[0-9]{3})+$`)
+	// minutesSecondsPattern matches the form 12:30, which many people use for minutes and seconds.
+	minutesSecondsPattern = regexp.MustCompile(`^0?([0-9]+):0?([0-9]{1,2})$`)
+	thousandsPattern      = regexp.MustCompile(`^[1-9][0-9]{0,2}(,[0-9]{3})+$`)
 )
 
 // ParseDuration accepts the forms of a Duration and those of time.ParseDuration, such as 0 and .5s.
@@ -53,7 +53,7 @@ func parseDuration(s string) (int64, error) {
 	if whole == "" {
 		return 0, fmt.Errorf("a duration is needed, for example %s", example)
 	}
-	if m := clockPattern.FindStringSubmatch(whole); m != nil {
+	if m := minutesSecondsPattern.FindStringSubmatch(whole); m != nil {
 		return 0, fmt.Errorf("%q is not a duration; write %sm%ss, or %[2]sh%[3]sm if hours are meant", s, m[1], m[2])
 	}
 	var total int64
@@ -86,7 +86,7 @@ func cutDurationTerm(s string) (term, rest string) {
 	if i := strings.IndexAny(name, "0123456789."); i >= 0 {
 		name, rest = name[:i], name[i:]
 	}
-	name = strings.Trim(name, spaces)
+	name = strings.Trim(name, spaceChars)
 	if symbol, ok := unitSymbols[strings.TrimSuffix(name, "s")]; ok && number != "" {
 		if name = symbol; thousandsPattern.MatchString(number) {
 			number = strings.ReplaceAll(number, ",", "")

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-var yamlLine = regexp.MustCompile(`^(?:yaml: )?line (\d+): (.*)$`)
+var yamlErrorPattern = regexp.MustCompile(`^(?:yaml: )?line (\d+): (.*)$`)
 
 // syntaxError explains why a text is not valid YAML. It describes the likely mistake in the text if it recognises that
 // mistake, and otherwise uses the parser's message.
@@ -30,7 +30,7 @@ func syntaxError(file, text string, err error) *Error {
 		return e
 	}
 	line := 1 // the default if the parser's message has no line number
-	if m := yamlLine.FindStringSubmatch(msg); m != nil {
+	if m := yamlErrorPattern.FindStringSubmatch(msg); m != nil {
 		line, _ = strconv.Atoi(m[1])
 		msg = m[2]
 	}

@@ -178,13 +178,13 @@ func suggestNotation(s, what string, units []unit) error {
 	return fmt.Errorf("%q is not a %s; write %s", s, what, meant)
 }
 
-// lenientNumber matches numbers in other common notations: with an exponent, a decimal comma, a plus sign, underscores
-// between digits, a space before the unit, or a trailing comma.
-var lenientNumber = regexp.MustCompile(`^(-?)\+?([0-9][0-9_]*)(?:[.,]([0-9]+))?(?:[eE]\+?([0-9]{1,2}))?[ \x{a0}]*([^0-9 ].*)?$`)
+// lenientNumberPattern matches numbers in other common notations: with an exponent, a decimal comma, a plus sign,
+// underscores between digits, a space before the unit, or a trailing comma.
+var lenientNumberPattern = regexp.MustCompile(`^(-?)\+?([0-9][0-9_]*)(?:[.,]([0-9]+))?(?:[eE]\+?([0-9]{1,2}))?[ \x{a0}]*([^0-9 ].*)?$`)
 
 // normalizeNumber rewrites a number in this package's notation. It returns s unchanged if s is not a number.
 func normalizeNumber(s string) string {
-	m := lenientNumber.FindStringSubmatch(strings.TrimRight(s, ",;"))
+	m := lenientNumberPattern.FindStringSubmatch(strings.TrimRight(s, ",;"))
 	if m == nil || len(m[3]) == 3 && m[4] == "" { // ambiguous: 1,000 may mean one or a thousand
 		return s
 	}

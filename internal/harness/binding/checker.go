@@ -23,8 +23,9 @@ const (
 	maxDeliveries = 8000
 	// samplesPerShape is the number of delivered messages that are examined per deliveryShape in one run.
 	samplesPerShape = 2
-	// maxTrials limits how often each kind of tampering is tried on a field. Each trial uses a different message.
-	maxTrials = 3
+	// maxTrialsPerChange limits how often each kind of tampering is tried on a field. Each trial uses a different
+	// message.
+	maxTrialsPerChange = 3
 )
 
 // unsealedMarker is inserted into the field names of a message that is not fully authenticated. Such a message holds no
@@ -56,7 +57,7 @@ type testedField struct {
 	trials    map[fields.Change][]trial // for each kind of tampering, the trials that add has selected
 	lastValue reflect.Value             // the value in the previous statement
 	// missingFromHash records whether the field's value was ever missing from the bytes hashed for a MAC or signature.
-	// The map's key is whether the receiver authenticated the statement.
+	// The map's key is true for statements that the receiver authenticated, and false for the others.
 	missingFromHash map[bool]bool
 	exempt          bool // see statement.isExempt
 	is64Bit         bool // 64-bit integers are often truncated by mistake
@@ -69,10 +70,10 @@ func NewChecker(c *Coverage) *Checker {
 
 // deliveryShape is the key by which similar deliveries are grouped, so that only a few of each group are examined.
 type deliveryShape struct {
-	tag                 protocols.Tag
-	path                string
-	view                uint64
-	size, verifications int // base-2 logarithms
+	tag                         protocols.Tag
+	path                        string
+	view                        uint64
+	log2Size, log2Verifications int // base-2 logarithms
 }
 
 // Record executes a run and collects its statements.
@@ -84,7 +85,7 @@ func (c *Checker) Record(run Run) error {
 		if d.number > maxDeliveries {
 			panic(endOfRun{})
 		}
-		m, mt := d.message(), d.envelope.Type
+		m, mt := d.decodeMessage(), d.envelope.Type
 		t.deliver(node, d, m)
 		s := deliveryShape{
 			mt.Tag, d.envelope.Path, 0, bits.Len(uint(len(d.body))), bits.Len(uint(len(d.trace.verifications))),
@@ -102,7 +103,7 @@ func (c *Checker) Record(run Run) error {
 	}
 	c.coverage.addExpected(t, c.TrustLinks)
 	for _, d := range samples {
-		all := fields.Of(d.message())
+		all := fields.Of(d.decodeMessage())
 		statements := t.statementsOf(d, all)
 		c.coverage.add(all, statements)
 		for _, s := range statements {
@@ -123,18 +124,20 @@ func (c *Checker) fieldNamed(name string) *testedField {
 	return c.testedFields[name]
 }
 
-// nameOf names a field after the type of an enclosing struct, as in "xpaxos.Commit.View".
-func nameOf(outer, f fields.Field) string { return outer.Type().String() + f.Path[len(outer.Path):] }
+// qualifiedFieldName names a field after the type of an enclosing struct, as in "xpaxos.Commit.View".
+func qualifiedFieldName(outer, f fields.Field) string {
+	return outer.Type().String() + f.Path[len(outer.Path):]
+}
 
 func (c *Checker) addChangeTrials(s *statement, all []fields.Field, others []*statement, inputs [][]byte) {
 	// Iterate backwards to try the last element of each list first, because a buggy digest function is most likely to
 	// omit that element.
 	for i := all[s.position].End - 1; i > s.position; i-- {
 		f := all[i]
-		if len(f.Changes()) == 0 || c.coverage.exceptionReasons["any "+nameOf(all[enclosingStruct(all, i)], f)] != "" {
+		if len(f.Changes()) == 0 || c.coverage.exceptionReasons["any "+qualifiedFieldName(all[enclosingStructPosition(all, i)], f)] != "" {
 			continue
 		}
-		name := nameOf(all[s.position], f)
+		name := qualifiedFieldName(all[s.position], f)
 		if len(s.proofPositions) == 0 {
 			name = all[0].Type().String() + unsealedMarker + f.Path
 		}
@@ -144,13 +147,13 @@ func (c *Checker) addChangeTrials(s *statement, all []fields.Field, others []*st
 			continue
 		}
 		for _, change := range f.Changes() {
-			sub.add(trial{statement: s, field: i, change: change, target: s.delivery})
+			sub.add(trial{statement: s, fieldPosition: i, change: change, target: s.delivery})
 		}
 		if !f.IsScalar() {
 			continue
 		}
 		if sub.lastValue.IsValid() && !reflect.DeepEqual(sub.lastValue.Interface(), f.Interface()) {
-			sub.add(trial{statement: s, field: i, change: substituteValue, value: sub.lastValue, target: s.delivery})
+			sub.add(trial{statement: s, fieldPosition: i, change: substituteValue, value: sub.lastValue, target: s.delivery})
 		}
 		sub.lastValue, sub.is64Bit = f.Value, f.Kind() == reflect.Uint64 || f.Kind() == reflect.Int64
 		sub.missingFromHash[s.wasAuthenticated()] = sub.missingFromHash[s.wasAuthenticated()] || !s.isSignerField(all, i) &&
@@ -172,8 +175,8 @@ func (c *Checker) addReplayTrials(s *statement, all []fields.Field, samples []*d
 	}
 }
 
-// add adds a trial, and keeps at most maxTrials trials for each kind of change. It prefers trials on statements that
-// the receiver authenticated. Among those, it prefers messages that are delivered early in a run.
+// add adds a trial, and keeps at most maxTrialsPerChange trials for each kind of change. It prefers trials on
+// statements that the receiver authenticated. Among those, it prefers messages that are delivered early in a run.
 func (s *testedField) add(x trial) {
 	list := s.trials[x.change]
 	if slices.ContainsFunc(list, func(o trial) bool { return o.delivery == x.delivery }) {
@@ -190,7 +193,7 @@ func (s *testedField) add(x trial) {
 	}
 	list = append(list, x)
 	slices.SortStableFunc(list, func(a, b trial) int { return cmp.Compare(cost(a), cost(b)) })
-	s.trials[x.change] = list[:min(len(list), maxTrials)]
+	s.trials[x.change] = list[:min(len(list), maxTrialsPerChange)]
 }
 
 // Check performs the trials. It returns a finding, one line of text, for each field that no MAC or signature covers,
@@ -206,7 +209,7 @@ func (c *Checker) Check(ctx context.Context) (findings []string, err error) {
 			continue
 		}
 		if s := c.testedFields[name]; !s.exempt && !c.coverage.hasException(name) {
-			finding, err := c.check(s)
+			finding, err := c.checkField(s)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}
@@ -218,7 +221,7 @@ func (c *Checker) Check(ctx context.Context) (findings []string, err error) {
 	return findings, nil
 }
 
-func (c *Checker) check(s *testedField) (finding string, err error) {
+func (c *Checker) checkField(s *testedField) (finding string, err error) {
 	var changes [resultBound + 1][]string
 	var carrier string
 	for _, change := range slices.Sorted(maps.Keys(s.trials)) {

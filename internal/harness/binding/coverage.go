@@ -13,11 +13,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Coverage finds the message types, fields and proofs that the protocols define but that no checker has seen.
+// Coverage finds the message types, fields and proofs (MACs or signatures) that the protocols define but that no
+// checker has seen.
 type Coverage struct {
 	exceptionReasons map[string]string
-	// expected holds the names of the types, fields and proofs that the runs should cover. Its values are the Go types to
-	// which the names belong.
+	// expected holds the names of the types, fields and proofs that the runs should cover. It maps each name to the Go
+	// type to which the name belongs.
 	expected map[string]reflect.Type
 	seen     map[string]bool
 	// messageTypes and statementTypes hold the names of the types that have already been added to Coverage.expected.
@@ -67,7 +68,7 @@ func (c *Coverage) addExpected(t *tap, trustLinks bool) {
 		for i, f := range all {
 			if fields.IsBytes(f.Type()) && (f.Kind() == reflect.Slice || f.Len() != protocols.DigestSize) {
 				outer := all[statementPosition(all, i)]
-				c.expected[nameOf(outer, f)] = outer.Type()
+				c.expected[qualifiedFieldName(outer, f)] = outer.Type()
 			}
 		}
 	}
@@ -89,13 +90,13 @@ func (c *Coverage) add(all []fields.Field, statements []*statement) {
 	c.seen[all[0].Type().String()] = true
 	for i, f := range all {
 		if fields.IsBytes(f.Type()) && f.Len() > 0 {
-			c.seen[nameOf(all[statementPosition(all, i)], f)] = true
+			c.seen[qualifiedFieldName(all[statementPosition(all, i)], f)] = true
 		}
 	}
 	for _, s := range statements {
 		outer := all[s.position]
 		for _, f := range all[s.position:outer.End] {
-			c.seen[nameOf(outer, f)] = true
+			c.seen[qualifiedFieldName(outer, f)] = true
 		}
 		for _, claim := range s.proofInputs {
 			c.seen[proofName(claim.tag)] = true

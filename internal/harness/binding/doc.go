@@ -15,9 +15,9 @@
 //
 // A [Checker] first runs some simulations, and records the data that the correct nodes hash, sign and verify. It then
 // tests each field of each statement type in trials. A trial repeats a run up to the statement's delivery, and tampers
-// with the field. It flips the low or high bit, changes the length, or substitutes the value from another statement.
-// The substitution replays the proof for another view, instance, epoch or request. Other trials deliver a whole message
-// to another instance or epoch.
+// with the field. The trial flips the field's low or high bit, changes the length, or substitutes the value from
+// another statement. The substitution replays the proof for another view, instance, epoch or request. Other trials
+// deliver a whole message to another instance or epoch.
 //
 // All verifications are forced to succeed during that delivery. Otherwise an inner proof could fail first, and hide
 // that the outer proof omits the field. A trial has one of three results:

@@ -8,7 +8,7 @@ const (
 	reasonSealed          = "It is the sender's own claim and is not forwarded, so the seal suffices."
 	reasonTLS             = "Followers share no MAC keys. TLS identifies the sender, and certificates prove the ledger's data."
 	reasonDigest          = "The receiver uses the requests only if their digest occurs in an authenticated statement."
-	reasonDerived         = "The receiver checks the alleged offence against the signed messages inside."
+	reasonOffenceChecked  = "The receiver checks the alleged offence against the signed messages inside."
 	reasonMerklePath      = "It only shapes the Merkle path from the reply to the signed root."
 	reasonPlainGossip     = "Gossip without accountability authenticates only the updates."
 	reasonRarelyDelivered = "Few schedules deliver it; digests_test.go of its package tests what is signed."
@@ -33,7 +33,7 @@ var builtinExceptions = map[string]string{
 	"chain.packedChain.Answers":          "The MACs are added along the chain, and the client verifies them.",
 	"chain.Item":                         "Answer authenticates the RESP for the client, and is tested there.",
 
-	"xpaxos.Accusation.(unsealed)":  reasonDerived,
+	"xpaxos.Accusation.(unsealed)":  reasonOffenceChecked,
 	"xpaxos.ForkQuery.(unsealed)":   "View and Seq only select what the receiver compares with the signed VIEW-CHANGE.",
 	"xpaxos.Fetched.(unsealed)":     reasonDigest,
 	"xpaxos.Reply.At":               reasonMerklePath,
@@ -77,8 +77,8 @@ var builtinExceptions = map[string]string{
 	"pag.Ask.(unsealed)":             reasonTLS,
 	"pag.Idle.(unsealed)":            reasonTLS,
 	"pag.Withheld.(unsealed)":        reasonTLS,
-	"pag.Verdict.(unsealed)":         reasonDerived,
-	"relay.Proof.(unsealed).Verdict": reasonDerived,
+	"pag.Verdict.(unsealed)":         reasonOffenceChecked,
+	"relay.Proof.(unsealed).Verdict": reasonOffenceChecked,
 	"pag.Epoch.(unsealed)":           reasonTLS,
 	"pag.Join.(unsealed)":            reasonTLS,
 	"baseline.Ask.(unsealed)":        reasonPlainGossip,

@@ -82,24 +82,24 @@ func (t *tap) statementsOf(d *delivery, all []fields.Field) (list []*statement) 
 
 // statementPosition returns the position of the statement that a proof belongs to.
 func statementPosition(all []fields.Field, proof int) int {
-	i := enclosingStruct(all, proof)
+	i := enclosingStructPosition(all, proof)
 	if i > 0 && holdsOnlySignersAndProof(all[i].Type()) {
-		return enclosingStruct(all, i)
+		return enclosingStructPosition(all, i)
 	}
 	return i
 }
 
-// enclosingStruct returns the position of the nearest struct that contains a field, or else the position of the
+// enclosingStructPosition returns the position of the nearest struct that contains a field, or else the position of the
 // message.
-func enclosingStruct(all []fields.Field, i int) int {
+func enclosingStructPosition(all []fields.Field, i int) int {
 	for i = all[i].Parent; i > 0 && all[i].Kind() != reflect.Struct; {
 		i = all[i].Parent
 	}
 	return max(i, 0)
 }
 
-// holdsOnlySignersAndProof reports whether a struct with a proof has at most one other field: a node id, a rank or a
-// bitmap.
+// holdsOnlySignersAndProof reports whether a struct holds nothing but a proof and at most one field that identifies the
+// signers: a node id, a rank or a bitmap.
 func holdsOnlySignersAndProof(t reflect.Type) bool {
 	for f := range t.Fields() {
 		element := f.Type
@@ -132,7 +132,7 @@ func (s *statement) isSignerField(all []fields.Field, field int) bool {
 		slices.ContainsFunc(s.proofInputs, func(c proofInput) bool { return c.signer == id }) {
 		return true
 	}
-	outer := enclosingStruct(all, field)
+	outer := enclosingStructPosition(all, field)
 	return outer != s.position && slices.ContainsFunc(s.proofPositions,
-		func(p int) bool { return enclosingStruct(all, p) == outer })
+		func(p int) bool { return enclosingStructPosition(all, p) == outer })
 }

@@ -15,11 +15,11 @@ import (
 
 // proofInput holds the inputs of a proof (a MAC or signature): the signer, the context and the digest.
 type proofInput struct {
-	signer  protocols.NodeID
-	signers string // the signers of an aggregate signature
-	path    string
-	tag     protocols.Tag
-	digest  protocols.Digest
+	signer           protocols.NodeID
+	aggregateSigners string // the signers of an aggregate signature
+	path             string
+	tag              protocols.Tag
+	digest           protocols.Digest
 }
 
 // verification is a successful check of a proof.
@@ -71,8 +71,8 @@ type delivery struct {
 	trace    *trace
 }
 
-// message decodes a fresh copy of the delivered message. The copy has no cached digests.
-func (d *delivery) message() protocols.WireMessage {
+// decodeMessage decodes a fresh copy of the delivered message. The copy has no cached digests.
+func (d *delivery) decodeMessage() protocols.WireMessage {
 	m, err := protocols.DecodeMessage(d.envelope.Type, d.body)
 	if err != nil {
 		panic("binding: a delivered message does not decode: " + err.Error())
@@ -118,7 +118,7 @@ func (t *tap) recordVerification(c proofInput, proof []byte, valid bool) bool {
 		t.currentTrace.verifications = append(t.currentTrace.verifications, verification{c, bytes.Clone(proof)})
 		// Record a proof whose creation the tap did not see: an aggregate signature, or a proof from a Byzantine node.
 		if len(proof) >= len(proofPrefix{}) && t.proofs[proofPrefix(proof)] == (proofInput{}) {
-			t.record(c, proof[:len(proofPrefix{})])
+			t.recordProof(c, proof[:len(proofPrefix{})])
 		}
 	} else if t.currentTrace != nil {
 		t.currentTrace.hasInvalidProof = true
@@ -126,9 +126,9 @@ func (t *tap) recordVerification(c proofInput, proof []byte, valid bool) bool {
 	return valid
 }
 
-// record adds a proof and its inputs c to t.proofs, and returns the proof. A proof may consist of several MACs, so each
-// MAC-sized chunk becomes a key.
-func (t *tap) record(c proofInput, proof []byte) []byte {
+// recordProof adds a proof and its inputs c to t.proofs, and returns the proof. A proof may consist of several MACs, so
+// each MAC-sized chunk becomes a key.
+func (t *tap) recordProof(c proofInput, proof []byte) []byte {
 	for mac := range slices.Chunk(proof, len(proofPrefix{})) {
 		if t.proofs != nil && len(mac) == len(proofPrefix{}) && proofPrefix(mac) != (proofPrefix{}) {
 			t.proofs[proofPrefix(mac)] = c
@@ -207,7 +207,7 @@ type tappedAuth struct {
 func (a tappedAuth) Digest(data []byte) protocols.Digest { return a.env.tap.digest(a.Auth, data) }
 
 func (a tappedAuth) recordOwnProof(t protocols.Tag, d protocols.Digest, proof []byte) []byte {
-	return a.env.tap.record(proofInput{signer: a.env.Self(), path: a.env.Path(), tag: t, digest: d}, proof)
+	return a.env.tap.recordProof(proofInput{signer: a.env.Self(), path: a.env.Path(), tag: t, digest: d}, proof)
 }
 
 func (a tappedAuth) Sign(t protocols.Tag, d protocols.Digest) []byte {
@@ -227,6 +227,6 @@ func (a tappedAuth) VerifyPart(p *protocols.Part, index, size int) bool {
 }
 
 func (a tappedAuth) VerifySum(t protocols.Tag, signers protocols.Group, d protocols.Digest, sum []byte) bool {
-	c := proofInput{signer: protocols.Nobody, signers: fmt.Sprint(signers), path: a.env.Path(), tag: t, digest: d}
+	c := proofInput{signer: protocols.Nobody, aggregateSigners: fmt.Sprint(signers), path: a.env.Path(), tag: t, digest: d}
 	return a.env.tap.recordVerification(c, sum, a.Aggregator.VerifySum(t, signers, d, sum))
 }

@@ -31,17 +31,17 @@ const (
 // trial is one attempt to deliver a statement after tampering with it.
 type trial struct {
 	*statement
-	field  int
-	change fields.Change
-	value  reflect.Value // the substitute, if the change is substituteValue
+	fieldPosition int
+	change        fields.Change
+	value         reflect.Value // the substitute, if the change is substituteValue
 	// target is the delivery that the falsified message replaces. It is the statement's own delivery, except for
 	// replayOnOtherPath.
 	target *delivery
 }
 
 func (x trial) falsifiedMessage() protocols.WireMessage {
-	m := x.message()
-	switch f := fields.Of(m)[x.field]; x.change {
+	m := x.decodeMessage()
+	switch f := fields.Of(m)[x.fieldPosition]; x.change {
 	case replayOnOtherPath:
 	case substituteValue:
 		f.Set(x.value)
@@ -57,7 +57,7 @@ func (x trial) perform() (result, error) {
 	d := *x.delivery
 	d.envelope.Path = x.target.envelope.Path
 	sealed := d.envelope.Type.Sealed
-	if sealed != nil && len(x.proofPositions) == 0 && !bytes.Equal(sealed(nil, x.message()),
+	if sealed != nil && len(x.proofPositions) == 0 && !bytes.Equal(sealed(nil, x.decodeMessage()),
 		sealed(nil, x.falsifiedMessage())) {
 		return resultBound, nil
 	}
@@ -70,7 +70,7 @@ func (x trial) perform() (result, error) {
 	t := new(tap)
 	t.onDelivery = func(node protocols.Node, next *delivery) {
 		if next.number < x.target.number {
-			t.deliver(node, next, next.message())
+			t.deliver(node, next, next.decodeMessage())
 			return
 		}
 		if bytes.Equal(next.body, x.target.body) {

@@ -18,11 +18,11 @@ import (
 )
 
 // timeout is the maximum duration of one script or DevTools command. It is longer than the timeout of the JavaScript
-// helper until(), which gives a better error message.
+// helper until(), so that until() fails first, with a better error message.
 const timeout = 3 * time.Minute
 
-// command returns the command that starts a headless Chromium, which can reach only 127.0.0.1.
-func command(ctx context.Context, program, profile string, args ...string) *exec.Cmd {
+// chromiumCommand returns the command that starts a headless Chromium, which can reach only 127.0.0.1.
+func chromiumCommand(ctx context.Context, program, profile string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, append([]string{
 		"--headless", "--no-sandbox", "--disable-gpu", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
 		"--user-data-dir=" + profile, "--hide-scrollbars",
@@ -39,7 +39,7 @@ type object = map[string]any
 type devtools struct {
 	requests, responses *os.File
 	reader              *bufio.Reader
-	session             string
+	sessionID           string
 	lastID              int
 }
 
@@ -48,7 +48,7 @@ func launch(t *testing.T) *devtools {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
-	cmd := command(ctx, findChromium(t), t.TempDir(), "--remote-debugging-pipe", "--no-startup-window")
+	cmd := chromiumCommand(ctx, findChromium(t), t.TempDir(), "--remote-debugging-pipe", "--no-startup-window")
 	input, requests, err := os.Pipe()
 	require.NoError(t, err)
 	defer input.Close()
@@ -69,7 +69,7 @@ func launch(t *testing.T) *devtools {
 	var tab struct{ TargetID, SessionID string }
 	require.NoError(t, d.call("Target.createTarget", object{"url": "about:blank"}, &tab))
 	require.NoError(t, d.call("Target.attachToTarget", object{"targetId": tab.TargetID, "flatten": true}, &tab))
-	d.session = tab.SessionID
+	d.sessionID = tab.SessionID
 	return d
 }
 
@@ -77,8 +77,8 @@ func launch(t *testing.T) *devtools {
 func (d *devtools) call(method string, params object, result any) error {
 	d.lastID++
 	request := object{"id": d.lastID, "method": method, "params": params}
-	if d.session != "" {
-		request["sessionId"] = d.session
+	if d.sessionID != "" {
+		request["sessionId"] = d.sessionID
 	}
 	b, err := json.Marshal(request)
 	if err != nil {

@@ -46,9 +46,9 @@ func withReport(script string) string {
 		.then(x => ({result: String(x ?? ''), faults}))`
 }
 
-// testPrefix is the URL prefix of the resources that tests inject. The site itself serves them, so that the page's
-// Content Security Policy allows them.
-const testPrefix = "/browser-test/"
+// testURLPrefix is the URL prefix of the resources that tests inject. The site itself serves these resources, so that
+// the page's Content Security Policy allows them.
+const testURLPrefix = "/browser-test/"
 
 // errorRecorderScript runs first in a page. It records errors in window.faults, and defines until(), which waits for a
 // condition.
@@ -84,7 +84,7 @@ func Open(t *testing.T, pages http.Handler, refused ...string) *Site {
 
 // ServeHTTP implements http.Handler.
 func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	switch name, ours := strings.CutPrefix(r.URL.Path, testPrefix); {
+	switch name, ours := strings.CutPrefix(r.URL.Path, testURLPrefix); {
 	case ours && name == "report":
 		var x report
 		if err := json.NewDecoder(r.Body).Decode(&x); err != nil {
@@ -125,8 +125,8 @@ func (s *Site) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	body := a.Body.Bytes()
 	if strings.HasPrefix(a.Header().Get("Content-Type"), "text/html") {
-		body = bytes.Replace(body, []byte("<head>"), []byte(`<head><script src="`+testPrefix+`watch.js"></script>`), 1)
-		body = bytes.Replace(body, []byte("</body>"), []byte(`<script type="module" src="`+testPrefix+`run.js"></script></body>`), 1)
+		body = bytes.Replace(body, []byte("<head>"), []byte(`<head><script src="`+testURLPrefix+`watch.js"></script>`), 1)
+		body = bytes.Replace(body, []byte("</body>"), []byte(`<script type="module" src="`+testURLPrefix+`run.js"></script></body>`), 1)
 	}
 	for name, values := range a.Header() {
 		w.Header()[name] = values
@@ -148,15 +148,15 @@ const minWindowWidth = 500
 func (s *Site) Look(path string, width int, script string) string {
 	s.t.Helper()
 	s.mu.Lock()
-	s.script = withReport(script) + `.then(x => fetch('` + testPrefix + `report', {method: 'POST', body: JSON.stringify(x)}))`
+	s.script = withReport(script) + `.then(x => fetch('` + testURLPrefix + `report', {method: 'POST', body: JSON.stringify(x)}))`
 	s.mu.Unlock()
 	if width < minWindowWidth {
-		path = testPrefix + "frame?" + url.Values{"width": {strconv.Itoa(width)}, "page": {path}}.Encode()
+		path = testURLPrefix + "frame?" + url.Values{"width": {strconv.Itoa(width)}, "page": {path}}.Encode()
 	}
 	ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
 	defer cancel()
 	var stderr bytes.Buffer
-	cmd := command(ctx, s.chromiumPath, s.profileDir,
+	cmd := chromiumCommand(ctx, s.chromiumPath, s.profileDir,
 		fmt.Sprintf("--window-size=%d,850", max(width, minWindowWidth)), "--remote-debugging-port=0", s.server.URL+path)
 	cmd.Stderr = &stderr
 	require.NoError(s.t, cmd.Start())

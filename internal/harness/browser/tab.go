@@ -53,7 +53,8 @@ func (b *Tab) resize(width int) {
 		object{"width": width, "height": 850, "deviceScaleFactor": 1, "mobile": false}, nil)
 }
 
-// Go loads a page. Use it instead of clicking a link: a navigation aborts a running script.
+// Go loads a page. Use Go instead of clicking a link: [Tab.Click] runs a script in the page, and the navigation would
+// abort that script.
 func (b *Tab) Go(path string) {
 	b.t.Helper()
 	var result struct{ ErrorText, LoaderID string }

@@ -30,13 +30,13 @@ type App struct {
 // AwaitRest waits up to five seconds until the memory of earlier tests is freed. A stopped host keeps its memory for up
 // to a second, and App.Most would include that memory.
 func AwaitRest() {
-	for end := time.Now().Add(5 * time.Second); liveHeap() > 12<<20 && time.Now().Before(end); {
+	for end := time.Now().Add(5 * time.Second); liveHeapBytes() > 12<<20 && time.Now().Before(end); {
 		time.Sleep(50 * time.Millisecond)
 	}
 }
 
-// liveHeap returns the size of the heap after a garbage collection, in bytes.
-func liveHeap() int64 {
+// liveHeapBytes returns the size of the heap after a garbage collection, in bytes.
+func liveHeapBytes() int64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
@@ -51,7 +51,7 @@ func (a App) eachBlock(f func(block []byte) error) error {
 			return err
 		}
 	}
-	for now := liveHeap(); ; {
+	for now := liveHeapBytes(); ; {
 		if old := a.Most.Load(); now <= old || a.Most.CompareAndSwap(old, now) {
 			return nil
 		}

@@ -31,12 +31,12 @@ type Host struct {
 	Completions []protocols.Completion
 	Records     []protocols.Record // the log, without the records that compaction has removed
 
-	keys            auth.Keys
-	table           *protocols.MessageTable
-	n               int
-	random          *rand.Rand
-	lastTimer       protocols.TimerID
-	unsyncedRecords int // records at the end of the log that a crash may lose
+	keys                auth.Keys
+	table               *protocols.MessageTable
+	n                   int
+	random              *rand.Rand
+	lastTimerID         protocols.TimerID
+	unsyncedRecordCount int // records at the end of the log that a crash may lose
 }
 
 // Send is one call of Env.Send or Env.Multicast.
@@ -106,7 +106,7 @@ func (h *Host) Advance(node protocols.Node, d time.Duration) {
 
 // Crash discards all outputs except the durable records, and returns the Boot value with which to restart the node.
 func (h *Host) Crash() protocols.Boot {
-	h.Records, h.unsyncedRecords = h.Records[:len(h.Records)-h.unsyncedRecords], 0
+	h.Records, h.unsyncedRecordCount = h.Records[:len(h.Records)-h.unsyncedRecordCount], 0
 	h.Sends, h.Posts, h.Timers, h.Events, h.Completions = nil, nil, nil, nil, nil
 	return protocols.Boot{Kind: protocols.Recovered, Incarnation: 1, Records: slices.Clone(h.Records)}
 }
@@ -166,8 +166,8 @@ func (e *env) Check(id uint64, checks []protocols.SigCheck) {
 
 func (e *env) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.TimerID {
 	h := e.h
-	h.lastTimer++
-	t := Timer{protocols.Timer{ID: h.lastTimer, Path: e.path, Kind: kind, Arg: arg}, h.Now.Add(max(d, 1))}
+	h.lastTimerID++
+	t := Timer{protocols.Timer{ID: h.lastTimerID, Path: e.path, Kind: kind, Arg: arg}, h.Now.Add(max(d, 1))}
 	i := len(h.Timers)
 	for i > 0 && h.Timers[i-1].At > t.At {
 		i--
@@ -190,12 +190,12 @@ func (e *env) LogLazily(m protocols.WireMessage) {
 		panic(err)
 	}
 	e.h.Records = append(e.h.Records, protocols.Record{Path: e.path, Message: m})
-	e.h.unsyncedRecords++
+	e.h.unsyncedRecordCount++
 }
 
 func (e *env) Log(m protocols.WireMessage) {
 	e.LogLazily(m)
-	e.h.unsyncedRecords = 0
+	e.h.unsyncedRecordCount = 0
 }
 
 func (e *env) Compact(m protocols.WireMessage) {

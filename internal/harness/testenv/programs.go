@@ -14,8 +14,8 @@ import (
 	"testing"
 )
 
-// programs holds the commands that were built for the tests of this process.
-var programs struct {
+// builtPrograms holds the commands that were built for the tests of this process.
+var builtPrograms struct {
 	sync.Mutex
 	dir   string
 	paths map[string]string
@@ -25,12 +25,12 @@ var programs struct {
 // must call Main from its TestMain.
 func Main(m *testing.M) {
 	var err error
-	if programs.dir, err = os.MkdirTemp("", "edgebft-test"); err != nil {
+	if builtPrograms.dir, err = os.MkdirTemp("", "edgebft-test"); err != nil {
 		panic(err)
 	}
-	programs.paths = make(map[string]string)
+	builtPrograms.paths = make(map[string]string)
 	code := m.Run()
-	if err := os.RemoveAll(programs.dir); err != nil {
+	if err := os.RemoveAll(builtPrograms.dir); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 	}
 	os.Exit(code)
@@ -40,16 +40,16 @@ func Main(m *testing.M) {
 // binary, so they must not modify it. Binaries that are built with the same flags are in the same directory.
 func Program(t testing.TB, name string, flags ...string) string {
 	t.Helper()
-	programs.Lock()
-	defer programs.Unlock()
-	if programs.dir == "" {
+	builtPrograms.Lock()
+	defer builtPrograms.Unlock()
+	if builtPrograms.dir == "" {
 		t.Fatal("TestMain must call testenv.Main")
 	}
 	key := filepath.Join(append(slices.Clone(flags), name)...)
-	if path, ok := programs.paths[key]; ok {
+	if path, ok := builtPrograms.paths[key]; ok {
 		return path
 	}
-	path := filepath.Join(programs.dir, key)
+	path := filepath.Join(builtPrograms.dir, key)
 	if runtime.GOOS == "windows" {
 		path += ".exe"
 	}
@@ -63,7 +63,7 @@ func Program(t testing.TB, name string, flags ...string) string {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building %s: %v: %s", name, err, out)
 	}
-	programs.paths[key] = path
+	builtPrograms.paths[key] = path
 	return path
 }
 

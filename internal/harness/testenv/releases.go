@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-var releaseRow = regexp.MustCompile(`(?m)^\| [0-9.]+ \| .([0-9a-f]{7,}). \|`)
+var releaseRowPattern = regexp.MustCompile(`(?m)^\| [0-9.]+ \| .([0-9a-f]{7,}). \|`)
 
 // Releases returns the revisions that COMPATIBILITY.md lists, the oldest first.
 func Releases(t testing.TB) []string {
@@ -21,7 +21,7 @@ func Releases(t testing.TB) []string {
 		t.Fatal(err)
 	}
 	var revisions []string
-	for _, row := range releaseRow.FindAllStringSubmatch(string(page), -1) {
+	for _, row := range releaseRowPattern.FindAllStringSubmatch(string(page), -1) {
 		revisions = append(revisions, row[1])
 	}
 	if len(revisions) == 0 {

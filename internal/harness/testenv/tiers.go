@@ -13,16 +13,16 @@ const (
 	longTestsEnvVar = "EDGEBFT_TEST_LONG"
 )
 
-func isSet(variable string) bool {
+func isEnvSet(variable string) bool {
 	value := os.Getenv(variable)
 	return value != "" && value != "0"
 }
 
 // All reports whether the tests of "make test-all" are enabled. They are also enabled in the long tier.
-func All() bool { return isSet(allTestsEnvVar) || IsLong() }
+func All() bool { return isEnvSet(allTestsEnvVar) || IsLong() }
 
 // IsLong reports whether the long tier of tests is enabled, as with "make test-long".
-func IsLong() bool { return isSet(longTestsEnvVar) }
+func IsLong() bool { return isEnvSet(longTestsEnvVar) }
 
 // Long skips the test unless the long tier is enabled. Use it for a test that takes too long to run on every change.
 func Long(t testing.TB) {

@@ -34,12 +34,12 @@ type tappedLoad struct {
 	listener    Listener
 	firstClient protocols.NodeID
 	env         protocols.LoadEnv
-	clients     int
+	clientCount int
 }
 
 // Start implements protocols.Load.
 func (t *tappedLoad) Start(env protocols.LoadEnv, clients int) {
-	t.env, t.clients = env, clients
+	t.env, t.clientCount = env, clients
 	if t.listener.Started != nil {
 		t.listener.Started(env.Now(), clients)
 	}
@@ -60,7 +60,7 @@ type restartableLoad struct{ *tappedLoad }
 // Restarted implements protocols.Restarter.
 func (t restartableLoad) Restarted() error {
 	if t.listener.Restarted != nil {
-		for i := range t.clients {
+		for i := range t.clientCount {
 			t.listener.Restarted(t.env.Now(), t.firstClient+protocols.NodeID(i))
 		}
 	}

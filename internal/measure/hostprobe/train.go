@@ -58,7 +58,8 @@ func (p *Probe) runPacketTrain(ctx context.Context, q *Train) (Reply, error) {
 	copy(datagram, p.Token[:])
 	time.Sleep(StartDelay)
 	for i, start := uint32(0), time.Now(); time.Since(start) < q.Duration && ctx.Err() == nil; i++ {
-		// Add jitter. With exact intervals, one sender would win every free place in the queue and see no loss.
+		// Add jitter. With exact intervals, one sender would take every free slot in the bottleneck's queue and see no
+		// loss.
 		due := (time.Duration(i)*time.Second + rand.N(time.Second)) / time.Duration(q.PerSecond)
 		time.Sleep(due - time.Since(start))
 		binary.BigEndian.PutUint32(datagram[sequenceOffset:], i)

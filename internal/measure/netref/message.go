@@ -23,7 +23,7 @@ const (
 const (
 	messageTag protocols.Tag = 0x7f00
 	// The simulator wraps frames in TLS 1.3 records.
-	tlsRecordBytes, tlsOverhead = 16 << 10, 22
+	tlsRecordBytes, tlsOverheadBytes = 16 << 10, 22
 	// minMessageSize leaves room for the frame header and the TLS overhead.
 	minMessageSize = 40
 )
@@ -42,8 +42,8 @@ func (*message) Tag() protocols.Tag { return messageTag }
 // Msgsize returns m.size minus the frame header and TLS overhead that the simulator will add. The reference
 // measurements have no such overhead.
 func (m *message) Msgsize() int {
-	records := 1 + (m.size-1)/(tlsRecordBytes+tlsOverhead)
-	return m.size - records*tlsOverhead - protocols.FrameSize("", 0, protocols.SealNone)
+	records := 1 + (m.size-1)/(tlsRecordBytes+tlsOverheadBytes)
+	return m.size - records*tlsOverheadBytes - protocols.FrameSize("", 0, protocols.SealNone)
 }
 
 func (m *message) MarshalMsg(dst []byte) ([]byte, error) {

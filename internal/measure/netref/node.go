@@ -57,7 +57,7 @@ func (n *node) Timeout(t protocols.Timer) {
 func (n *node) Receive(e *protocols.Envelope, received protocols.Message, _ protocols.Verdicts) {
 	m, ok := received.(*message)
 	if !ok { // the simulator reports that it has dropped messages
-		n.meter.overflow = true
+		n.meter.hasDroppedMessages = true
 		return
 	}
 	switch m.kind {

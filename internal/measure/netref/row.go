@@ -44,13 +44,13 @@ const (
 
 func (r *Row) hasLinkParameters() bool { return r.Link == privateLink || r.Link == sharedUplink }
 
-var links = []string{"site-2.4ghz", "site-5ghz", privateLink, sharedUplink}
+var linkNames = []string{"site-2.4ghz", "site-5ghz", privateLink, sharedUplink}
 
 // Upper limits for the parameters of a [Row].
 const (
-	maxHosts       = 1000 // applies to Row.N and to Row.Clients separately
-	maxMessageSize = 16 << 20
-	maxInFlight    = 1_000_000 // messages
+	maxHosts            = 1000 // applies to Row.N and to Row.Clients separately
+	maxMessageSize      = 16 << 20
+	maxMessagesInFlight = 1_000_000 // messages
 )
 
 var (
@@ -95,7 +95,7 @@ func (t table) parseRow(file string) Row {
 	r := Row{
 		ID:      t.text("id"),
 		Origin:  fmt.Sprintf("%s:%d", file, t.Line()),
-		Link:    t.oneOf("link", links),
+		Link:    t.oneOf("link", linkNames),
 		Pattern: t.oneOf("pattern", slices.Sorted(maps.Keys(patterns))),
 		RTT:     t.duration("rtt_ms"),
 		LossPPM: int64(t.integer("loss_ppm", 0, 0, 500_000)),
@@ -160,8 +160,8 @@ func (t table) checkPattern(r *Row) {
 		t.fail("pause_ms", "is set; the pattern %s does not pause, so give 0", r.Pattern)
 	case r.Pause == 0 && p.kind == kindSample:
 		t.fail("pause_ms", "is missing or 0; give the time between the messages of the stream")
-	case inFlight > maxInFlight:
-		t.fail("window", "allows %d messages in flight, but the limit is %d; lower window, count or n", inFlight, maxInFlight)
+	case inFlight > maxMessagesInFlight:
+		t.fail("window", "allows %d messages in flight, but the limit is %d; lower window, count or n", inFlight, maxMessagesInFlight)
 	}
 }
 

@@ -29,10 +29,10 @@ type meter struct {
 	warmupEnd protocols.Time
 	// These times delimit the measurement: the completion of the warm-up's last operation, and the completion of the
 	// latest operation.
-	from, to     protocols.Time
-	operations   int
-	totalLatency time.Duration // sum
-	overflow     bool
+	from, to           protocols.Time
+	operationCount     int
+	totalLatency       time.Duration // sum
+	hasDroppedMessages bool
 }
 
 func (m *meter) record(began, now protocols.Time) {
@@ -41,7 +41,7 @@ func (m *meter) record(began, now protocols.Time) {
 		return
 	}
 	m.to = now
-	m.operations++
+	m.operationCount++
 	m.totalLatency += now.Sub(began)
 }
 
@@ -53,7 +53,7 @@ func (r *Row) simulate(ctx context.Context, seed uint64) (float64, error) {
 		return 0, err
 	}
 	end := r.Warmup + max(r.Measure, minMeasureTime)
-	for now := time.Duration(0); now < end && !m.overflow; now += pollInterval {
+	for now := time.Duration(0); now < end && !m.hasDroppedMessages; now += pollInterval {
 		if err := ctx.Err(); err != nil {
 			return 0, err
 		}
@@ -62,14 +62,14 @@ func (r *Row) simulate(ctx context.Context, seed uint64) (float64, error) {
 		}
 	}
 	switch {
-	case m.overflow:
+	case m.hasDroppedMessages:
 		return 0, exit.Errorf(exit.Usage, "%s: a send queue overflowed; lower size, count or window, or raise pause_ms", r.Origin)
-	case m.operations == 0:
+	case m.operationCount == 0:
 		return 0, exit.Errorf(exit.Usage, "%s: no operation completed in the measured %v; raise measure_ms", r.Origin, end-r.Warmup)
 	case r.Pause > 0:
-		return 1000 * m.totalLatency.Seconds() / float64(m.operations), nil
+		return 1000 * m.totalLatency.Seconds() / float64(m.operationCount), nil
 	}
-	return float64(m.operations) / m.to.Sub(m.from).Seconds(), nil
+	return float64(m.operationCount) / m.to.Sub(m.from).Seconds(), nil
 }
 
 // buildSimulation builds the simulation of a row. After the row's hosts, it adds a wired host that receives uploads and

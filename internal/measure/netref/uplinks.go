@@ -14,16 +14,16 @@ import (
 
 // uplinks describes the sites of a row with shared uplinks.
 type uplinks struct {
-	Sites        int
-	downlinkRate int64            // bit/s
-	queueBytes   int              // bytes
-	trace        []ratetrace.Step // replaces Row.Rate, if set
+	Sites           int
+	downlinkBitRate int64            // bit/s
+	queueBytes      int              // bytes
+	trace           []ratetrace.Step // replaces Row.Rate, if set
 }
 
 func (t table) parseUplinks(rate int64) uplinks {
 	u := uplinks{
 		Sites: t.integer("uplinks", 1, 1, 63), queueBytes: t.integer("queue_bytes", 0, 1500, 1<<30),
-		downlinkRate: cmp.Or(int64(t.integer("down_kbit", 0, 0, ratetrace.MaxRate/1000))*1000, rate),
+		downlinkBitRate: cmp.Or(int64(t.integer("down_kbit", 0, 0, ratetrace.MaxRate/1000))*1000, rate),
 	}
 	for _, word := range strings.Fields(t.text("trace")) {
 		kbit, err := strconv.ParseUint(word, 10, 32)
@@ -52,5 +52,5 @@ func (r *Row) sitesTopology() (*topology.Topology, error) {
 		links: {lan: {up: unlimited, down: unlimited}}, places: [%s {name: wired, link: lan}],
 		uplinks: {shared: {up: %s, down: %dbit/s, rtt: {median: %v}, loss_ppm: %d, queue: %d}},
 		within: {delay: {median: 50us}}, default: {delay: {median: 50us}}, replicas: [wired], clients: [wired]}`,
-		places, up, r.downlinkRate, r.RTT, r.LossPPM, r.queueBytes))
+		places, up, r.downlinkBitRate, r.RTT, r.LossPPM, r.queueBytes))
 }

@@ -47,10 +47,10 @@ func NewClient(ctx context.Context, c Config) *Client { return &Client{config: c
 
 type conn struct {
 	net.Conn
-	client  *Client
-	reader  *bufio.Reader
-	request []byte
-	close   context.CancelFunc
+	client        *Client
+	reader        *bufio.Reader
+	requestBuffer []byte
+	close         context.CancelFunc
 }
 
 func (c *conn) Read(b []byte) (int, error) {
@@ -143,13 +143,13 @@ func (c *conn) do(method, path string, body []byte) (status int, response []byte
 }
 
 func (c *conn) write(method, path string, body []byte) error {
-	b := fmt.Appendf(c.request[:0], "%s %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: Go-http-client/1.1\r\n",
+	b := fmt.Appendf(c.requestBuffer[:0], "%s %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: Go-http-client/1.1\r\n",
 		method, path, c.client.config.Address)
 	if method == http.MethodPost {
 		b = fmt.Appendf(b, "Content-Length: %d\r\nContent-Type: application/octet-stream\r\n", len(body))
 	}
-	c.request = append(append(b, "Accept-Encoding: gzip\r\n\r\n"...), body...)
-	n, err := c.Write(c.request)
+	c.requestBuffer = append(append(b, "Accept-Encoding: gzip\r\n\r\n"...), body...)
+	n, err := c.Write(c.requestBuffer)
 	c.client.Requests.Add(1)
 	c.client.RequestBytes.Add(uint64(n))
 	return err

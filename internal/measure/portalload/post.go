@@ -16,8 +16,8 @@ import (
 // ErrResponse marks a response that the portal's API does not allow for a well-formed request.
 var ErrResponse = errors.New("unexpected response of the portal")
 
-// entry is the part of a response that concerns one transaction.
-type entry struct {
+// txResponse is the part of a response that concerns one transaction.
+type txResponse struct {
 	Status  int
 	Problem struct{ Code uint16 }
 	Result  struct {
@@ -42,7 +42,7 @@ func (c *Client) Post(batch bool, transactions [][]byte) ([][]byte, error) {
 	if err != nil || isRetryable(status) {
 		return results, err
 	}
-	entries, ok := decode(batch, status, response)
+	entries, ok := decodeResponse(batch, status, response)
 	ok = ok && len(entries) == len(results)
 	for i := 0; ok && i < len(results); i++ {
 		results[i], ok = entries[i].result()
@@ -57,12 +57,12 @@ func isRetryable(status int) bool {
 	return status == http.StatusAccepted || status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable
 }
 
-func decode(batch bool, status int, response []byte) (entries []entry, ok bool) {
+func decodeResponse(batch bool, status int, response []byte) (entries []txResponse, ok bool) {
 	var err error
-	switch entries = []entry{{Status: status}}; {
+	switch entries = []txResponse{{Status: status}}; {
 	case batch:
 		entries = nil
-		err = json.Unmarshal(response, &struct{ Results *[]entry }{&entries})
+		err = json.Unmarshal(response, &struct{ Results *[]txResponse }{&entries})
 	case status != http.StatusOK:
 		err = json.Unmarshal(response, &entries[0].Problem)
 	case !bytes.Contains(response, []byte(`"certified":true`)):
@@ -73,7 +73,7 @@ func decode(batch bool, status int, response []byte) (entries []entry, ok bool) 
 	return entries, err == nil
 }
 
-func (e *entry) result() (result []byte, ok bool) {
+func (e *txResponse) result() (result []byte, ok bool) {
 	if isRetryable(e.Status) {
 		return nil, true
 	}

@@ -28,7 +28,7 @@ const (
 // NewDevice returns a client that posts its transactions to the first portal that is up. If Batch is 1, each
 // transaction is an HTTP request. Otherwise the devices of a host share an HTTP client that batches their transactions.
 // That client posts a full batch immediately, and a partial batch only when it has no open request. A device's
-// transaction thus waits for at most one set of concurrent earlier requests.
+// transaction thus waits for at most one set of earlier requests, which run concurrently.
 func NewDevice(c *gateway.Config) protocols.Client { return NewDeviceAt(c, 0) }
 
 // NewDeviceAt is like [NewDevice], but tries the portal with the given index first.
@@ -37,25 +37,25 @@ func NewDeviceAt(c *gateway.Config, portal int) protocols.Client {
 }
 
 type device struct {
-	config      *gateway.Config
-	env         protocols.Env
-	host        *host
-	firstPortal int // index of the portal to try first
+	config       *gateway.Config
+	env          protocols.Env
+	sharedClient *httpClient
+	firstPortal  int // index of the portal to try first
 
-	id        uint64
+	opID      uint64
 	op        []byte
 	queuedAt  protocols.Time
 	postCount int // number of times that op has been posted
 }
 
-type hostKey struct{}
+type httpClientKey struct{}
 
-// host is the HTTP client that the devices of a process share. It uses the address and the timers of the first device.
-type host struct {
+// httpClient is shared by the devices of a process. It uses the address and the timers of the first device.
+type httpClient struct {
 	config *gateway.Config
 	env    protocols.Env
 
-	portal         int
+	portalIndex    int
 	queue          []*device
 	openPosts      []*post // by ascending number
 	lastPostNumber uint64  // number of the latest request
@@ -73,26 +73,26 @@ type post struct {
 }
 
 func (d *device) Start(env protocols.Env, boot protocols.Boot) {
-	if boot.Shared[hostKey{}] == nil {
-		boot.Shared[hostKey{}] = &host{
-			config: d.config, portal: d.firstPortal, env: env.Sub(gateway.Path), lastPostNumber: boot.Timestamp(),
+	if boot.Shared[httpClientKey{}] == nil {
+		boot.Shared[httpClientKey{}] = &httpClient{
+			config: d.config, portalIndex: d.firstPortal, env: env.Sub(gateway.Path), lastPostNumber: boot.Timestamp(),
 		}
 	}
-	d.env, d.host = env, boot.Shared[hostKey{}].(*host)
+	d.env, d.sharedClient = env, boot.Shared[httpClientKey{}].(*httpClient)
 }
 
 func (d *device) Invoke(id uint64, op []byte) {
-	d.id, d.op, d.postCount = id, op, 0
-	d.host.enqueue(d)
+	d.opID, d.op, d.postCount = id, op, 0
+	d.sharedClient.enqueue(d)
 }
 
 func (d *device) Timeout(t protocols.Timer) {
-	switch h := d.host; t.Kind {
+	switch h := d.sharedClient; t.Kind {
 	case timerRetry:
 		h.enqueue(d)
 	case timerPost:
 		h.postTimer = 0
-		h.post()
+		h.postBatch()
 		h.schedulePost()
 	case timerWatchPortal:
 		h.watchPortal()
@@ -100,9 +100,9 @@ func (d *device) Timeout(t protocols.Timer) {
 }
 
 func (d *device) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
-	h := d.host
+	h := d.sharedClient
 	answer, ok := m.(*gateway.Answer)
-	if !ok || e.From != h.config.Gateways()[h.portal] {
+	if !ok || e.From != h.config.Gateways()[h.portalIndex] {
 		return
 	}
 	h.silentSince, h.awaitingStatus = h.env.Now(), false
@@ -113,10 +113,10 @@ func (d *device) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 	}
 }
 
-func (h *host) enqueue(d *device) {
+func (h *httpClient) enqueue(d *device) {
 	h.queue, d.queuedAt = append(h.queue, d), h.env.Now()
 	if h.config.Batch == 1 {
-		h.post()
+		h.postBatch()
 	} else {
 		h.schedulePost()
 	}
@@ -124,7 +124,7 @@ func (h *host) enqueue(d *device) {
 
 // schedulePost sets the timer that posts the next batch. It uses a timer even if the batch is due now, so that
 // transactions from the same instant share a batch.
-func (h *host) schedulePost() {
+func (h *httpClient) schedulePost() {
 	full := len(h.queue) >= h.config.Batch
 	if len(h.queue) == 0 || !full && (len(h.openPosts) > 0 || h.postTimer != 0) {
 		return
@@ -137,7 +137,7 @@ func (h *host) schedulePost() {
 	h.postTimer = h.env.SetTimer(max(wait, 1), timerPost, 0)
 }
 
-func (h *host) post() {
+func (h *httpClient) postBatch() {
 	count := 1
 	for size := 2 + len(h.queue[0].op); count < min(len(h.queue), h.config.Batch); count++ {
 		if size += 2 + len(h.queue[count].op); size > bundle.MaxBytes {
@@ -156,21 +156,21 @@ func (h *host) post() {
 	}
 }
 
-func (h *host) send(p *post) {
+func (h *httpClient) send(p *post) {
 	ops := make([][]byte, len(p.devices))
 	for i, d := range p.devices {
 		ops[i] = d.op
 		d.postCount++
 	}
 	p.sentAt = h.env.Now()
-	h.sendRequest(p.number, encode(ops, RequestSize(h.config.Batch > 1, ops)))
+	h.sendRequest(p.number, encodeBody(ops, RequestSize(h.config.Batch > 1, ops)))
 }
 
-func (h *host) sendRequest(number uint64, body []byte) {
-	h.env.Send(h.config.Gateways()[h.portal], &gateway.Submit{Number: number, Op: body})
+func (h *httpClient) sendRequest(number uint64, body []byte) {
+	h.env.Send(h.config.Gateways()[h.portalIndex], &gateway.Submit{Number: number, Op: body})
 }
 
-func (h *host) resend(minAge time.Duration) {
+func (h *httpClient) resend(minAge time.Duration) {
 	for _, p := range h.openPosts {
 		if h.env.Now().Sub(p.sentAt) >= minAge {
 			h.send(p)
@@ -178,9 +178,9 @@ func (h *host) resend(minAge time.Duration) {
 	}
 }
 
-func (h *host) onResponse(m *gateway.Answer) {
+func (h *httpClient) onResponse(m *gateway.Answer) {
 	at := slices.IndexFunc(h.openPosts, func(p *post) bool { return p.number == m.Number })
-	results := decode(m.Result)
+	results := decodeBody(m.Result)
 	if at < 0 || len(results) != len(h.openPosts[at].devices) {
 		return
 	}
@@ -190,15 +190,15 @@ func (h *host) onResponse(m *gateway.Answer) {
 		if len(results[i]) == 0 {
 			d.env.SetTimer(retryAfter, timerRetry, 0)
 		} else {
-			d.env.Complete(protocols.Completion{ID: d.id, Result: results[i], Retransmissions: d.postCount - 1})
+			d.env.Complete(protocols.Completion{ID: d.opID, Result: results[i], Retransmissions: d.postCount - 1})
 		}
 	}
 	h.schedulePost()
 }
 
 // watchPortal sends a status request to a silent portal, and fails over if that request gets no reply either. Like a
-// real client, the host keeps using a portal that is merely waiting for the replicas.
-func (h *host) watchPortal() {
+// real client, this client keeps using a portal that is merely waiting for the replicas.
+func (h *httpClient) watchPortal() {
 	if h.watchTimerSet = len(h.openPosts) > 0; !h.watchTimerSet {
 		return
 	}
@@ -208,9 +208,9 @@ func (h *host) watchPortal() {
 		wait -= silence
 	case !h.awaitingStatus || h.config.Count == 1:
 		h.awaitingStatus = true
-		h.sendRequest(statusRequestNumber, encode(nil, statusRequestBytes))
+		h.sendRequest(statusRequestNumber, encodeBody(nil, statusRequestBytes))
 	default:
-		h.portal, h.silentSince, h.awaitingStatus = (h.portal+1)%h.config.Count, h.env.Now(), false
+		h.portalIndex, h.silentSince, h.awaitingStatus = (h.portalIndex+1)%h.config.Count, h.env.Now(), false
 		h.config.AddStats(gateway.Stats{Silent: 1})
 		h.resend(0)
 	}

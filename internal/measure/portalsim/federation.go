@@ -30,9 +30,9 @@ type Federation struct {
 // Handle gives access to a portal while the simulation is paused between two steps. It stays valid when the portal
 // restarts.
 type Handle struct {
-	ledger *ledger
-	source func() *relay.Source
-	queue  [][]byte
+	ledger    *ledger
+	source    func() *relay.Source
+	queuedOps [][]byte
 }
 
 // Source returns the portal's certified state. A crashed portal's state stays unchanged until its restart.
@@ -42,7 +42,7 @@ func (h *Handle) Source() *relay.Source { return h.source() }
 func (h *Handle) Applied() uint64 { return h.ledger.certificate.Applied }
 
 // Submit makes the portal send operations to its validators in the next step, without checking them.
-func (h *Handle) Submit(ops ...[]byte) { h.queue = append(h.queue, ops...) }
+func (h *Handle) Submit(ops ...[]byte) { h.queuedOps = append(h.queuedOps, ops...) }
 
 // federatedApp is a *market.State, or a wrapper around it that injects a bug.
 type federatedApp interface {
@@ -54,9 +54,9 @@ type federatedApp interface {
 type relayService struct {
 	*Federation
 	portal          *portal
-	index           int
+	ownPortalIndex  int
 	timerEnv        protocols.Env
-	links           []*link             // only at a site: one link per portal of the hub
+	links           []*relayLink        // only at a site: one link per portal of the hub
 	resultCallbacks map[string][]func() // by relayed operation
 }
 
@@ -70,7 +70,7 @@ const relayPath = "relay"
 
 func newRelayService(p *portal, index int) *relayService {
 	r := &relayService{
-		Federation: p.config.Federation, portal: p, index: index, resultCallbacks: make(map[string][]func()),
+		Federation: p.config.Federation, portal: p, ownPortalIndex: index, resultCallbacks: make(map[string][]func()),
 	}
 	r.Portals[index].ledger, r.Portals[index].source = p.ledger, r.source
 	p.ledger.execute = func(app protocols.Application, op []byte, verify protocols.Verify) []byte {
@@ -106,11 +106,11 @@ func (r *relayService) onTimeout(t protocols.Timer) {
 		return
 	}
 	r.timerEnv.SetTimer(timeToNextStep(r.timerEnv.Now()), timerStep, 0)
-	if h := &r.Portals[r.index]; len(h.queue) > 0 {
-		for _, op := range h.queue {
+	if h := &r.Portals[r.ownPortalIndex]; len(h.queuedOps) > 0 {
+		for _, op := range h.queuedOps {
 			_ = r.portal.batcher.Add(batcher.Submission{Op: op}) // Handle.Submit is best-effort
 		}
-		h.queue = nil
+		h.queuedOps = nil
 		r.portal.batcher.Flush(r.timerEnv.Now())
 	}
 	if r.Uplink != nil {

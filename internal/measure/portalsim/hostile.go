@@ -56,11 +56,11 @@ func (h *hostilePortal) Node(_ int, inner protocols.Node) protocols.Node {
 
 func (h *hostilePortal) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	post, ok := m.(*gateway.Submit)
-	if !ok || h.env.Now() >= h.attackEnd || len(decode(post.Op)) == 0 {
+	if !ok || h.env.Now() >= h.attackEnd || len(decodeBody(post.Op)) == 0 {
 		h.portal.Receive(e, m, v)
 		return
 	}
-	h.seenTransactions = append(h.seenTransactions, decode(post.Op)...)
+	h.seenTransactions = append(h.seenTransactions, decodeBody(post.Op)...)
 	r := h.env.Rand()
 	if r.IntN(2) == 0 && h.batcher.Add(batcher.Submission{Op: h.randomBundle()}) == nil {
 		h.batcher.Flush(h.env.Now())

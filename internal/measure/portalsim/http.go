@@ -62,25 +62,25 @@ func ResponseSize(batch bool, results [][]byte) int {
 // Number field of the gateway messages that simulate HTTP exchanges.
 const statusRequestNumber = 0
 
-// statusHasOpenRequests is the value in a status reply which means that the portal still has an open request from the
-// host. After any other status, the host resends its requests. This models the broken connection by which a real client
+// statusHasOpenRequests is a value in a status reply. It means that the portal still has an open request from the host.
+// After any other status, the host resends its requests. This models the broken connection by which a real client
 // detects a lost request.
 const statusHasOpenRequests = 1
 
-// messageOverhead is the size of a message of package gateway without its body, in bytes.
-var messageOverhead = protocols.FrameSize(gateway.Path, 8, protocols.SealMAC)
+// messageOverheadBytes is the size of a message of package gateway without its body, in bytes.
+var messageOverheadBytes = protocols.FrameSize(gateway.Path, 8, protocols.SealMAC)
 
-// encode returns a message body with the given entries, padded so that the message has the given size.
-func encode(entries [][]byte, size int) []byte {
+// encodeBody returns a message body with the given entries, padded so that the message has the given size.
+func encodeBody(entries [][]byte, size int) []byte {
 	body := binary.AppendUvarint(make([]byte, 0, size), uint64(len(entries)))
 	for _, e := range entries {
 		body = append(binary.AppendUvarint(body, uint64(len(e))), e...)
 	}
-	return body[:max(len(body), size-messageOverhead)]
+	return body[:max(len(body), size-messageOverheadBytes)]
 }
 
-// decode is the inverse of encode. It returns nil for a malformed body.
-func decode(body []byte) [][]byte {
+// decodeBody is the inverse of encodeBody. It returns nil for a malformed body.
+func decodeBody(body []byte) [][]byte {
 	u := bundle.Unpacker{Rest: body}
 	entries := make([][]byte, min(u.Uvarint(), bundle.MaxTransactions))
 	for i := range entries {

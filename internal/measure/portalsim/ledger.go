@@ -45,7 +45,7 @@ func (l *ledger) Apply(
 	for i := range requests {
 		op := requests[i].Op
 		a.Charge(protocols.OpApply, wrapper.PlainSize(op))
-		result := l.execute(l.app, op, func(c protocols.SigCheck) bool { return l.isValid(c) || a.VerifyApp(c) })
+		result := l.execute(l.app, op, func(c protocols.SigCheck) bool { return l.isSignatureCached(c) || a.VerifyApp(c) })
 		transactions, isBundle := bundle.Decode(op)
 		if each, ok := bundle.Results(result, len(transactions)); isBundle && ok {
 			ops, results = append(ops, transactions...), append(results, each...)
@@ -72,7 +72,7 @@ func isTick(op []byte) bool {
 	return len(op) > typeAt && market.Type(op[typeAt]) == market.TypeClockTick
 }
 
-func (l *ledger) isValid(c protocols.SigCheck) bool {
+func (l *ledger) isSignatureCached(c protocols.SigCheck) bool {
 	known := l.validSignatures[string(c.Signature)]
 	return known != nil && known.Key == c.Key && known.Cofactored == c.Cofactored && bytes.Equal(known.Message, c.Message)
 }
@@ -80,7 +80,7 @@ func (l *ledger) isValid(c protocols.SigCheck) bool {
 // appendUnverified appends the signature checks that op needs, except for the signatures that the portal has already
 // verified. It implements follow.Config.Checks.
 func (l *ledger) appendUnverified(dst []protocols.SigCheck, _ uint64, op []byte) []protocols.SigCheck {
-	return append(dst, slices.DeleteFunc(l.app.Checks(nil, op), l.isValid)...)
+	return append(dst, slices.DeleteFunc(l.app.Checks(nil, op), l.isSignatureCached)...)
 }
 
 // read queries the ledger and decodes the record. If the record does not exist, the destination is unchanged.

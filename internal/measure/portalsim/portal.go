@@ -44,7 +44,7 @@ func NewNodes(c *Config) func(inner protocols.Client, id protocols.NodeID) proto
 			return p
 		case 1:
 			collector := c.Collector(p.batcher.TickClient())
-			collector.(*agents.Collector).Standby(index, p.observe)
+			collector.(*agents.Collector).Standby(index, p.observeClock)
 			return collector
 		}
 		return p.batcher.AddClient(inner)
@@ -69,10 +69,10 @@ type portal struct {
 
 // request is an open HTTP request.
 type request struct {
-	host           protocols.NodeID
-	number         uint64
-	results        [][]byte
-	missingResults int
+	host               protocols.NodeID
+	number             uint64
+	results            [][]byte
+	missingResultCount int
 }
 
 // transaction is a received transaction that has not yet appeared in a block.
@@ -130,7 +130,7 @@ func (p *portal) Bounds(dst []protocols.Bound) []protocols.Bound {
 		protocols.Bound{Quantity: "pending transactions", Value: uint64(len(p.pendingTxs)), Max: batcher.MaxQueued})
 }
 
-func (p *portal) observe() clockview.Observation {
+func (p *portal) observeClock() clockview.Observation {
 	c := p.Clock()
 	return clockview.Observation{Tick: c.Tick, Now: c.Wall(c.Now), Paused: c.Paused, Submitted: p.batcher.Added()}
 }
@@ -164,17 +164,17 @@ func (p *portal) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 		p.onChecked(m)
 	case *gateway.Submit:
 		if p.relays != nil && e.From >= FirstDialer {
-			p.relays.serve(e.From, m.Number, slices.Concat(decode(m.Op)...))
+			p.relays.serve(e.From, m.Number, slices.Concat(decodeBody(m.Op)...))
 		} else if m.Number == statusRequestNumber {
 			p.sendStatus(e.From)
-		} else if ops := decode(m.Op); len(ops) > 0 && !p.openRequests[e.From][m.Number] {
-			p.onPost(&request{host: e.From, number: m.Number, results: make([][]byte, len(ops)), missingResults: len(ops)}, ops)
+		} else if ops := decodeBody(m.Op); len(ops) > 0 && !p.openRequests[e.From][m.Number] {
+			p.onPost(&request{host: e.From, number: m.Number, results: make([][]byte, len(ops)), missingResultCount: len(ops)}, ops)
 		}
 	}
 }
 
 func (p *portal) sendStatus(to protocols.NodeID) {
-	m := &gateway.Answer{Number: statusRequestNumber, Result: encode(nil, statusResponseBytes)}
+	m := &gateway.Answer{Number: statusRequestNumber, Result: encodeBody(nil, statusResponseBytes)}
 	if len(p.openRequests[to]) > 0 {
 		m.Status = statusHasOpenRequests
 	}
@@ -256,9 +256,9 @@ func (p *portal) onResult(op, result []byte) {
 func (p *portal) answer(w waiter, result []byte) {
 	r := w.request
 	r.results[w.index] = result
-	if r.missingResults--; r.missingResults == 0 {
+	if r.missingResultCount--; r.missingResultCount == 0 {
 		delete(p.openRequests[r.host], r.number)
 		size := ResponseSize(p.config.Gateways.Batch > 1, r.results)
-		p.env.Send(r.host, &gateway.Answer{Number: r.number, Result: encode(r.results, size)})
+		p.env.Send(r.host, &gateway.Answer{Number: r.number, Result: encodeBody(r.results, size)})
 	}
 }

@@ -17,8 +17,8 @@ const pollLeadTime = 5 * time.Millisecond
 
 var errTimeout = errors.New("the exchange timed out")
 
-// link is a site portal's relay to one portal of the hub.
-type link struct {
+// relayLink is a site portal's relay to one portal of the hub.
+type relayLink struct {
 	*relay.Relay
 	exchangeNumber uint64 // identifies the request in progress; 0 if there is none
 	answered       bool
@@ -30,7 +30,7 @@ type link struct {
 func (r *relayService) startLinks() {
 	hubs := len(r.Uplink.hub)
 	for hub := range hubs {
-		r.links = append(r.links, &link{Relay: relay.New(relay.Rank(r.index, len(r.Portals), hub, hubs))})
+		r.links = append(r.links, &relayLink{Relay: relay.New(relay.Rank(r.ownPortalIndex, len(r.Portals), hub, hubs))})
 	}
 	steps := time.Duration(5 + r.timerEnv.Rand().IntN(10))
 	r.timerEnv.SetTimer(timeToNextStep(r.timerEnv.Now())+steps*Step-pollLeadTime, timerPoll, 0)
@@ -41,17 +41,17 @@ func (r *relayService) poll() {
 	r.timerEnv.SetTimer(timeToNextStep(now.Add(pollLeadTime)), timerPoll, 0)
 	for hub, l := range r.links {
 		if now >= l.deadline {
-			r.finish(l, l.exchangeNumber, errTimeout)
+			r.finishExchange(l, l.exchangeNumber, errTimeout)
 		}
 		if q := l.Poll(now, source); q != nil {
 			r.chargeCPU(q.Op)
-			l.exchangeNumber, l.answered, l.deadline = r.Uplink.post(r.index, hub, q.Encode()), false, now.Add(relay.Timeout)
+			l.exchangeNumber, l.answered, l.deadline = r.Uplink.post(r.ownPortalIndex, hub, q.Encode()), false, now.Add(relay.Timeout)
 		}
 	}
 }
 
 func (r *relayService) readResponses() {
-	for _, m := range r.Uplink.takeResponses(r.index) {
+	for _, m := range r.Uplink.takeResponses(r.ownPortalIndex) {
 		l := r.links[m.HubPortal]
 		if l.exchangeNumber != m.number || l.answered {
 			continue
@@ -63,12 +63,13 @@ func (r *relayService) readResponses() {
 			r.chargeCPU(response.Op)
 			op, err = l.OnResponse(r.source(), response, r.timerEnv.Auth().VerifyApp)
 		}
-		r.submit(op, func() { r.finish(l, m.number, err) })
+		r.submit(op, func() { r.finishExchange(l, m.number, err) })
 	}
 }
 
-// finish ends the link's exchange with the given number. It does nothing if that exchange is no longer in progress.
-func (r *relayService) finish(l *link, number uint64, err error) {
+// finishExchange ends the link's exchange with the given number. It does nothing if that exchange is no longer in
+// progress.
+func (r *relayService) finishExchange(l *relayLink, number uint64, err error) {
 	if number != 0 && number == l.exchangeNumber {
 		l.exchangeNumber = 0
 		l.Finish(r.timerEnv.Now(), r.source(), err)
@@ -78,7 +79,7 @@ func (r *relayService) finish(l *link, number uint64, err error) {
 // serve answers a relay's request at the hub. An empty body stands for an HTTP error.
 func (r *relayService) serve(from protocols.NodeID, number uint64, body []byte) {
 	respond := func(body []byte, size int) {
-		r.portal.env.Send(from, &gateway.Answer{Number: number, Result: encode([][]byte{body}, relayResponseHeaderBytes+size)})
+		r.portal.env.Send(from, &gateway.Answer{Number: number, Result: encodeBody([][]byte{body}, relayResponseHeaderBytes+size)})
 	}
 	var admitted *relay.Admitted
 	request, err := relay.DecodeRequest(body)

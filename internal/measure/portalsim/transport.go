@@ -55,7 +55,7 @@ func (e transportEnv) NewState() protocols.State { return protocols.NewState(e.E
 
 func (e transportEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
 	d, request := e.device, m.(*gateway.Submit)
-	x, transactions := exchange{to, request.Number}, decode(request.Op)
+	x, transactions := exchange{to, request.Number}, decodeBody(request.Op)
 	if d.openExchanges[x] {
 		return
 	}
@@ -64,7 +64,7 @@ func (e transportEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
 	index, _ := gateway.Locate(to)
 	d.transport(index, transactions, func(results [][]byte, ok bool) {
 		delete(d.openExchanges, x)
-		answer := &gateway.Answer{Number: x.number, Result: encode(results, 0)}
+		answer := &gateway.Answer{Number: x.number, Result: encodeBody(results, 0)}
 		if d.openPostCounts[to] -= min(len(transactions), 1); d.openPostCounts[to] > 0 {
 			answer.Status = statusHasOpenRequests
 		}

@@ -91,7 +91,7 @@ func (d *dialer) Timeout(protocols.Timer) {
 	d.env.SetTimer(timeToNextStep(d.env.Now()), timerStep, 0)
 	for _, m := range d.requests {
 		body := [][]byte{m.Body}
-		d.env.Send(d.hub[m.HubPortal], &gateway.Submit{Number: m.number, Op: encode(body, relayRequestHeaderBytes+len(m.Body))})
+		d.env.Send(d.hub[m.HubPortal], &gateway.Submit{Number: m.number, Op: encodeBody(body, relayRequestHeaderBytes+len(m.Body))})
 	}
 	d.requests = nil
 }
@@ -101,7 +101,7 @@ func (d *dialer) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 	if hub := slices.Index(d.hub, e.From); ok && hub >= 0 {
 		d.receivedResponses = append(d.receivedResponses, Message{
 			IsResponse: true, SitePortal: int(answer.Number % uint64(len(d.responses))), HubPortal: hub,
-			Body: slices.Concat(decode(answer.Result)...), number: answer.Number,
+			Body: slices.Concat(decodeBody(answer.Result)...), number: answer.Number,
 		})
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// tolerance is the largest relative difference between a simulated and a measured value that is not reported.
-const tolerance = 0.2
+// relativeTolerance is the largest relative difference between a simulated and a measured value that is not reported.
+const relativeTolerance = 0.2
 
 // delayToleranceMS is the difference in round-trip time below which no mismatch is reported. It allows for the costs of
 // TLS and of hand-offs between goroutines, which only simulated pings include.
@@ -46,9 +46,9 @@ func (x *Model) Compare(ctx context.Context) ([]Comparison, error) {
 		flows    []flow
 		measured float64
 	}{
-		{"one pair alone", m.ringFlows()[:1], m.pairRates[0]},
+		{"one pair alone", m.ringFlows()[:1], m.pairGoodputs[0]},
 		{"all pairs at once", m.ringFlows(), m.totalRingGoodput},
-		{"all pairs and this machine", m.allHostsFlows(), m.allHostsRate},
+		{"all pairs and this machine", m.allHostsFlows(), m.allHostsGoodput},
 		{"from this machine", out, m.upRates[m.controllerIndex()]},
 		{"to this machine", in, m.downRates[m.controllerIndex()]},
 	} {
@@ -67,7 +67,7 @@ func (x *Model) Warnings(compared []Comparison) (list []string) {
 	for _, c := range mismatchedProbes(compared) {
 		list = append(list, c.describeError()+"; if the network or the machines were busy, calibrate again")
 	}
-	if n := m.wirelessBoards(); n > 0 && (n < m.boardCount() || x.Sharing != WiFi) {
+	if n := m.wirelessBoardCount(); n > 0 && (n < m.boardCount() || x.Sharing != WiFi) {
 		list = append(list, fmt.Sprintf("%d of %d boards use Wi-Fi, but all are simulated with %s", n, m.boardCount(), x))
 	}
 	if m.longPingRTT > 0 && m.largeDatagramArrivals.PerSecond == 0 {

@@ -84,13 +84,13 @@ func MeasureCosts(ctx context.Context, machines []Machine, rounds int) ([]Board,
 }
 
 // Slowest returns a profile with the slowest CPU, the fewest cores and the slowest disk of the boards. A scenario has
-// only one profile for all replicas. The slowest values apply because the protocols Chain and Quorum wait for every
+// only one profile for all replicas. The slowest values apply because the Chain and Quorum protocols wait for every
 // replica.
 func Slowest(boards []Board, name string) (_ *profile.Profile, warnings []string) {
 	slowest := func(part string, cost func(Board) time.Duration) *profile.Profile {
 		order := func(a, b Board) int { return cmp.Compare(cost(a), cost(b)) }
 		fast, slow := slices.MinFunc(boards, order), slices.MaxFunc(boards, order)
-		if ratio := float64(cost(slow)) / float64(max(cost(fast), 1)); ratio > 1+tolerance {
+		if ratio := float64(cost(slow)) / float64(max(cost(fast), 1)); ratio > 1+relativeTolerance {
 			warnings = append(warnings, fmt.Sprintf("the %s of %s is %.1f times slower than that of %s; "+
 				"all simulated replicas get the slower one", part, slow.Name, ratio, fast.Name))
 		}

@@ -29,7 +29,7 @@ func Doubts(boards []Board, compared []Comparison) (reasons []string) {
 func mismatchedProbes(compared []Comparison) (missed []Comparison) {
 	for _, c := range compared {
 		negligible := c.Unit == "ms" && math.Abs(c.Simulated-c.Measured) < delayToleranceMS
-		if !negligible && math.Abs(c.relativeError()) > tolerance {
+		if !negligible && math.Abs(c.relativeError()) > relativeTolerance {
 			missed = append(missed, c)
 		}
 	}

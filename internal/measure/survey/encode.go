@@ -34,11 +34,11 @@ func (x *Model) Encode(name string) []byte {
 			details = x.formatPacketSettings("buffer")
 		}
 		line("  %s: {up: %s, down: %s%s} # %s",
-			place, bitRate(x.upRates[host]), bitRate(x.downRates[host]), details, m.name(host))
+			place, formatBitRate(x.upRates[host]), formatBitRate(x.downRates[host]), details, m.hostName(host))
 	}
 	if x.Sharing != Separate {
 		rate := min(max(x.channelRate, minChannelRate), maxChannelRate)
-		line("channels:\n  shared: {kind: %s, rate: %s%s}", x.Sharing, bitRate(rate), x.formatPacketSettings("queue"))
+		line("channels:\n  shared: {kind: %s, rate: %s%s}", x.Sharing, formatBitRate(rate), x.formatPacketSettings("queue"))
 	}
 	line("places:")
 	for host, place := range places {
@@ -48,10 +48,10 @@ func (x *Model) Encode(name string) []byte {
 		}
 		line("  - {name: %[1]s, link: %[1]s%s}", place, channel)
 	}
-	line("within: {%s} # between a board and its copies", x.paths[m.medianPath(false)].encode())
-	line("paths:\n  - {between: [controller, controller], %s}", roundTrip{}.encode())
+	line("within: {%s} # between a board and its copies", x.pathRTTs[m.medianPath(false)].encode())
+	line("paths:\n  - {between: [controller, controller], %s}", rttQuantiles{}.encode())
 	for _, f := range slices.Concat(m.pingRounds()...) {
-		line("  - {between: [%s, %s], %s}", places[f.from], places[f.to], x.paths[f].encode())
+		line("  - {between: [%s, %s], %s}", places[f.from], places[f.to], x.pathRTTs[f].encode())
 	}
 	line("replicas: [%s]\nclients: [controller]", strings.Join(places[:m.boardCount()], ", "))
 	return out.Bytes()
@@ -76,7 +76,7 @@ func (m *Measurements) medianPath(ofController bool) flow {
 	return flows[len(flows)/2]
 }
 
-func bitRate(rate float64) string {
+func formatBitRate(rate float64) string {
 	if rate == 0 {
 		return "unlimited"
 	}
@@ -84,9 +84,9 @@ func bitRate(rate float64) string {
 }
 
 // encode formats the median and the 99th percentile for a topology file. It extrapolates the 99th percentile from the
-// 90th, because a survey has so few samples that a single outlier would determine it. The extrapolation uses the
-// simulator's distribution, in which half of the median is constant and the rest is log-normal.
-func (t roundTrip) encode() string {
+// 90th, because a survey has so few samples that a single outlier would determine a measured 99th percentile. The
+// extrapolation uses the simulator's distribution, in which half of the median is constant and the rest is log-normal.
+func (t rttQuantiles) encode() string {
 	const z90, z99 = 1.2816, 2.3263 // quantiles of the standard normal distribution
 	median := max(t.median, minRTT).Round(time.Microsecond)
 	factor := math.Pow(max(2*float64(t.p90)/float64(median)-1, 1), z99/z90)

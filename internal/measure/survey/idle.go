@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// minIdleTime is the shortest silence before a ping. It exceeds the time for a delayed TCP ACK plus the 2 s after
-	// which the Raspberry Pi's driver lets the radio sleep.
+	// minIdleTime is the shortest silence before a ping. The Raspberry Pi's driver lets the radio sleep after 2 s, and
+	// minIdleTime exceeds those 2 s plus the time for a delayed TCP ACK.
 	minIdleTime = 2400 * time.Millisecond
 	// A sleeping radio wakes for beacons, usually every 102.4 ms. idleTimeIncrement spreads the pings evenly over that
 	// interval.
-	idlePings, idleTimeIncrement = 5, 41 * time.Millisecond
+	idlePingCount, idleTimeIncrement = 5, 41 * time.Millisecond
 	// MaxIdle is how long the function Machine.Quietly must keep the link idle.
-	MaxIdle = minIdleTime + idlePings*idleTimeIncrement
+	MaxIdle = minIdleTime + idlePingCount*idleTimeIncrement
 	// radioWakeThreshold is the extra delay after a silence that indicates a sleeping radio rather than a sleeping CPU.
 	radioWakeThreshold = 20 * time.Millisecond
 
@@ -38,7 +38,7 @@ func PowerSavingWarning(interfaces []string) string {
 // measureIdleRTTs returns, for each board, the sorted round-trip times of pings that follow a period without traffic.
 // The controller sends the pings, because a radio wakes at once to send, but receives only after a beacon.
 func (n *realNetwork) measureIdleRTTs(ctx context.Context) ([][]time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, idlePings*(MaxIdle+replyTimeout))
+	ctx, cancel := context.WithTimeout(ctx, idlePingCount*(MaxIdle+replyTimeout))
 	defer cancel()
 	group, ctx := errgroup.WithContext(ctx)
 	times := make([][]time.Duration, len(n.hosts)-1)
@@ -58,7 +58,7 @@ func (n *realNetwork) measureIdleRTTs(ctx context.Context) ([][]time.Duration, e
 }
 
 func (m *Machine) pingAfterSilence(ctx context.Context, ping func() (time.Duration, error)) ([]time.Duration, error) {
-	times := make([]time.Duration, idlePings)
+	times := make([]time.Duration, idlePingCount)
 	for i := range times {
 		if err := m.Quietly(func() (err error) {
 			select {
@@ -79,7 +79,7 @@ func (m *Machine) pingAfterSilence(ctx context.Context, ping func() (time.Durati
 // RoundTrips returns three round-trip times from the controller to a board: the median while the link is active, and
 // the median and the maximum after a period without traffic.
 func (m *Measurements) RoundTrips(board int) (active, idle, maxIdle time.Duration) {
-	return m.rtt[flow{m.controllerIndex(), board}].median, m.idleRTTs[board][idlePings/2], m.idleRTTs[board][idlePings-1]
+	return m.rtt[flow{m.controllerIndex(), board}].median, m.idleRTTs[board][idlePingCount/2], m.idleRTTs[board][idlePingCount-1]
 }
 
 // idleWarnings returns warnings about the boards that answer late after a period without traffic.
@@ -88,7 +88,7 @@ func (m *Measurements) idleWarnings() []string {
 	for board := range m.idleRTTs {
 		if active, idle, _ := m.RoundTrips(board); idle > m.rtt[flow{m.controllerIndex(), board}].p90+radioWakeThreshold {
 			late = append(late, fmt.Sprintf("%s (%.0f ms instead of %.1f)",
-				m.name(board), 1e3*idle.Seconds(), 1e3*active.Seconds()))
+				m.hostName(board), 1e3*idle.Seconds(), 1e3*active.Seconds()))
 		}
 	}
 	if late == nil {

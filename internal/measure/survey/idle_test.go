@@ -14,7 +14,7 @@ func TestIdlePingsDetectASleepingRadio(t *testing.T) {
 	const rtt, beacon = 6 * time.Millisecond, 102400 * time.Microsecond
 	synctest.Test(t, func(t *testing.T) {
 		for handshake := time.Duration(0); handshake < beacon; handshake += time.Millisecond {
-			m := Measurements{boardNames: []string{"sleeping", "awake"}, rtt: map[flow]roundTrip{}}
+			m := Measurements{boardNames: []string{"sleeping", "awake"}, rtt: map[flow]rttQuantiles{}}
 			for i, sleepsAfter := range []time.Duration{2 * time.Second, time.Hour} {
 				var lastPacket time.Time
 				board := Machine{Quietly: func(f func() error) error {
@@ -32,7 +32,7 @@ func TestIdlePingsDetectASleepingRadio(t *testing.T) {
 					return delay, nil
 				})
 				require.NoError(t, err)
-				m.idleRTTs, m.rtt[flow{m.controllerIndex(), i}] = append(m.idleRTTs, times), roundTrip{rtt, rtt}
+				m.idleRTTs, m.rtt[flow{m.controllerIndex(), i}] = append(m.idleRTTs, times), rttQuantiles{rtt, rtt}
 			}
 			warnings := m.idleWarnings()
 			require.Len(t, warnings, 1, handshake)

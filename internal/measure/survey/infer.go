@@ -61,17 +61,17 @@ type Model struct {
 	channelRate                          float64
 	upRates, downRates                   []float64 // by host; 0 is unlimited
 	framingBytes, burstBytes, queueBytes int64     // in bytes; 0 if unknown
-	paths                                map[flow]roundTrip
+	pathRTTs                             map[flow]rttQuantiles
 }
 
 // Infer derives a model from measurements. The parameter costs is the hardware profile that will be simulated together
 // with the model, or nil.
 func Infer(ctx context.Context, m *Measurements, costs *profile.Profile) (*Model, error) {
 	x := &Model{
-		Sharing: m.inferSharing(), measured: m, costs: costs, framingBytes: m.inferFraming(), paths: maps.Clone(m.rtt),
+		Sharing: m.inferSharing(), measured: m, costs: costs, framingBytes: m.inferFramingBytes(), pathRTTs: maps.Clone(m.rtt),
 	}
 	x.inferRates()
-	x.burstBytes = x.inferBurst()
+	x.burstBytes = x.inferBurstBytes()
 	if wait := m.largeDatagramArrivals.FullQueue; wait > 0 {
 		x.queueBytes = max(int64(wait.Seconds()*x.lineRate(m.downRates[0])/8), 2*packetBytes)
 	}
@@ -83,7 +83,7 @@ func Infer(ctx context.Context, m *Measurements, costs *profile.Profile) (*Model
 	return x, x.inferPathDelays(ctx)
 }
 
-func (m *Measurements) wirelessBoards() (n int) {
+func (m *Measurements) wirelessBoardCount() (n int) {
 	for _, wireless := range m.wireless[:m.boardCount()] {
 		if wireless {
 			n++
@@ -94,21 +94,21 @@ func (m *Measurements) wirelessBoards() (n int) {
 
 func (m *Measurements) inferSharing() Sharing {
 	var alone float64
-	for _, rate := range m.pairRates {
+	for _, rate := range m.pairGoodputs {
 		alone += rate
 	}
 	switch {
 	case m.totalRingGoodput > sharedChannelThreshold*alone:
 		return Separate
-	case 2*m.wirelessBoards() >= m.boardCount():
+	case 2*m.wirelessBoardCount() >= m.boardCount():
 		return WiFi
 	}
 	return Plain
 }
 
-// inferFraming returns the link's overhead per packet in bytes, or 0 if it is unknown. It assumes that the packet
+// inferFramingBytes returns the link's overhead per packet in bytes, or 0 if it is unknown. It assumes that the packet
 // trains with large and with small packets arrived at the same bit rate, and solves for the overhead.
-func (m *Measurements) inferFraming() int64 {
+func (m *Measurements) inferFramingBytes() int64 {
 	large, small := m.largeDatagramArrivals.PerSecond, m.smallDatagramArrivals.PerSecond
 	if large == 0 || small <= large {
 		return 0
@@ -137,7 +137,7 @@ func (x *Model) inferRates() {
 	// If the controller had its own link, its traffic would raise the total goodput. If the total hardly rises, the
 	// controller shares the boards' channel.
 	case Plain:
-		x.ControllerShares = m.allHostsRate < m.totalRingGoodput+m.upRates[controller]/2
+		x.ControllerShares = m.allHostsGoodput < m.totalRingGoodput+m.upRates[controller]/2
 	case WiFi:
 		x.ControllerShares = max(m.upRates[controller], m.downRates[controller]) < wiredHostGoodputRatio*m.totalRingGoodput
 	}
@@ -158,13 +158,13 @@ func (x *Model) isOnChannel(host int) bool {
 	return x.Sharing != Separate && (host != x.measured.controllerIndex() || x.ControllerShares)
 }
 
-// inferBurst estimates the size of the bottleneck's token bucket, in bytes. The estimate cannot exceed the size of the
-// longest ping. It returns 0 if even a single packet is delayed by its serialisation time, which indicates a physical
-// link without a token bucket.
-func (x *Model) inferBurst() int64 {
+// inferBurstBytes estimates the size of the bottleneck's token bucket, in bytes. The estimate cannot exceed the size of
+// the longest ping. It returns 0 if even a single packet is delayed by its serialisation time, which indicates a
+// physical link without a token bucket.
+func (x *Model) inferBurstBytes() int64 {
 	m := x.measured
 	delayedBytes := func(rtt time.Duration) float64 {
-		return max(rtt-m.shortPingRTT, 0).Seconds() * x.lineRate(m.pairRates[m.boardCount()-1]) / 8
+		return max(rtt-m.shortPingRTT, 0).Seconds() * x.lineRate(m.pairGoodputs[m.boardCount()-1]) / 8
 	}
 	if m.longPingRTT == 0 || delayedBytes(m.packetPingRTT) > packetPingBytes/2 {
 		return 0
@@ -196,9 +196,9 @@ func (x *Model) fitRadioRate(ctx context.Context) error {
 // inferPathDelays computes the delay of each path for the topology. The simulator adds its own delays for links,
 // channels and CPUs, so these are subtracted from the measured round-trip times.
 func (x *Model) inferPathDelays(ctx context.Context) error {
-	for f, t := range x.paths {
+	for f, t := range x.pathRTTs {
 		t.median = max(t.median, minRTT)
-		x.paths[f] = roundTrip{t.median, t.median}
+		x.pathRTTs[f] = rttQuantiles{t.median, t.median}
 	}
 	n, err := x.simulatedNetwork()
 	if err != nil {
@@ -210,8 +210,8 @@ func (x *Model) inferPathDelays(ctx context.Context) error {
 		return err
 	}
 	for i, f := range flows {
-		t, added := x.measured.rtt[f], simulated[i].median-x.paths[f].median
-		x.paths[f] = roundTrip{max(t.median-added, minRTT), max(t.p90-added, minRTT)}
+		t, added := x.measured.rtt[f], simulated[i].median-x.pathRTTs[f].median
+		x.pathRTTs[f] = rttQuantiles{max(t.median-added, minRTT), max(t.p90-added, minRTT)}
 	}
 	return nil
 }

@@ -106,7 +106,7 @@ func TestFramingFollowsFromPacketRates(t *testing.T) {
 			largeDatagramArrivals: hostprobe.Arrivals{PerSecond: c.large}, smallDatagramArrivals: hostprobe.Arrivals{PerSecond: c.small},
 			smallDatagramBytes: 100,
 		}
-		require.Equal(t, c.want, m.inferFraming(), name)
+		require.Equal(t, c.want, m.inferFramingBytes(), name)
 	}
 }
 

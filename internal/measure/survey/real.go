@@ -57,8 +57,8 @@ type realNetwork struct {
 	maxRTT          time.Duration
 }
 
-// MeasureNetwork measures the network between the boards, and between them and this machine. It calls the callback
-// progress with a description of each step.
+// MeasureNetwork measures the network between the boards, and between them and this machine. It calls the function
+// "progress" with a description of each step.
 func MeasureNetwork(ctx context.Context, boards []Machine, progress func(string)) (*Measurements, error) {
 	n, err := connect(ctx, boards)
 	if err != nil {
@@ -89,7 +89,7 @@ func MeasureNetwork(ctx context.Context, boards []Machine, progress func(string)
 	if err := m.measureRates(ctx, n, progress); err != nil {
 		return nil, err
 	}
-	if m.wirelessBoards() > 0 || m.downRates[0] > maxGoodputForPacketTiming {
+	if m.wirelessBoardCount() > 0 || m.downRates[0] > maxGoodputForPacketTiming {
 		return m, nil
 	}
 	progress("queue size and cost of small packets")
@@ -141,7 +141,7 @@ func (n *realNetwork) askAll(
 	return replies, group.Wait()
 }
 
-func (n *realNetwork) ping(ctx context.Context, flows []flow, bytes int, pause time.Duration) ([]roundTrip, error) {
+func (n *realNetwork) ping(ctx context.Context, flows []flow, bytes int, pause time.Duration) ([]rttQuantiles, error) {
 	requests := make(map[int]hostprobe.Request)
 	for _, f := range flows {
 		requests[f.from] = hostprobe.Request{Ping: &hostprobe.Ping{
@@ -152,7 +152,7 @@ func (n *realNetwork) ping(ctx context.Context, flows []flow, bytes int, pause t
 	if err != nil {
 		return nil, err
 	}
-	times := make([]roundTrip, len(flows))
+	times := make([]rttQuantiles, len(flows))
 	for i, f := range flows {
 		times[i] = quantiles(replies[f.from].RTTs)
 		n.wireless[f.from], n.maxRTT = replies[f.from].Wireless, max(n.maxRTT, times[i].median)

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	simulatedPings = 101
+	simulatedPingCount = 101
 	// A simulated transfer sends chunks of chunkBytes bytes. Each connection has minChunks chunks in flight, plus as much
 	// data as it transmits in sendBufferDuration. This limit models a socket's send buffer. Without it, a large network
 	// queue would keep growing during the measurement.
@@ -25,7 +25,7 @@ const (
 	simulationStep            = time.Millisecond
 	// maxSimulatedTime is the virtual time after which a simulation is aborted because its traffic has not arrived.
 	maxSimulatedTime = time.Hour
-	tlsOverhead      = 22
+	tlsOverheadBytes = 22
 )
 
 // simulatedNetwork has one host at each place of a topology.
@@ -36,8 +36,8 @@ type simulatedNetwork struct {
 	costs *profile.Profile
 }
 
-func (n simulatedNetwork) ping(ctx context.Context, flows []flow, bytes int, pause time.Duration) ([]roundTrip, error) {
-	result := make([]roundTrip, len(flows))
+func (n simulatedNetwork) ping(ctx context.Context, flows []flow, bytes int, pause time.Duration) ([]rttQuantiles, error) {
+	result := make([]rttQuantiles, len(flows))
 	// Simulate one flow at a time. Concurrent simulated pings would stay in lockstep and always collide.
 	for i, f := range flows {
 		var times []time.Duration
@@ -54,7 +54,7 @@ func (n simulatedNetwork) ping(ctx context.Context, flows []flow, bytes int, pau
 			times = append(times, env.Now().Sub(sent))
 			env.SetTimer(pause, 0, 0)
 		}
-		done := func(time.Duration) bool { return len(times) >= simulatedPings }
+		done := func(time.Duration) bool { return len(times) >= simulatedPingCount }
 		if err := n.run(ctx, nodes, n.costs, done); err != nil {
 			return nil, err
 		}
@@ -155,7 +155,7 @@ const messageTag protocols.Tag = 0x7f01
 func (*message) Tag() protocols.Tag { return messageTag }
 
 func (m *message) Msgsize() int {
-	return m.bytes - tlsOverhead - protocols.FrameSize("", 0, protocols.SealNone)
+	return m.bytes - tlsOverheadBytes - protocols.FrameSize("", 0, protocols.SealNone)
 }
 
 func (m *message) MarshalMsg(dst []byte) ([]byte, error) {

@@ -39,27 +39,27 @@ const (
 // flow is traffic from one host to another.
 type flow struct{ from, to int }
 
-// roundTrip holds quantiles of a round-trip time.
-type roundTrip struct{ median, p90 time.Duration }
+// rttQuantiles holds quantiles of a round-trip time.
+type rttQuantiles struct{ median, p90 time.Duration }
 
 // network is a real or simulated network. The flows of one call run at the same time.
 type network interface {
-	ping(ctx context.Context, flows []flow, bytes int, pause time.Duration) ([]roundTrip, error)
+	ping(ctx context.Context, flows []flow, bytes int, pause time.Duration) ([]rttQuantiles, error)
 	// transfer returns the total TCP goodput in bit/s.
 	transfer(ctx context.Context, flows []flow) (float64, error)
 }
 
 // Measurements describes a network. Rates are TCP goodput in bit/s.
 type Measurements struct {
-	boardNames         []string           // of the boards
-	localBoards        []int              // the board on which the controller runs, if any
-	wireless           []bool             // by host
-	rtt                map[flow]roundTrip // for the flows of pingRounds
-	idleRTTs           [][]time.Duration  // round-trip times after a period of silence, by board
-	pairRates          []float64          // goodput from each board to the next, measured separately
-	totalRingGoodput   float64            // total goodput when every board sends to the next at once
-	allHostsRate       float64            // total goodput when all boards and the controller send at once
-	upRates, downRates []float64          // each host's goodput to and from several peers at once
+	boardNames         []string              // of the boards
+	localBoards        []int                 // the board on which the controller runs, if any
+	wireless           []bool                // by host
+	rtt                map[flow]rttQuantiles // for the flows of pingRounds
+	idleRTTs           [][]time.Duration     // round-trip times after a period of silence, by board
+	pairGoodputs       []float64             // goodput from each board to the next, measured separately
+	totalRingGoodput   float64               // total goodput when every board sends to the next at once
+	allHostsGoodput    float64               // total goodput when all boards and the controller send at once
+	upRates, downRates []float64             // each host's goodput to and from several peers at once
 
 	// The remaining fields describe the bottleneck on the path to the first board. They are zero if that measurement was
 	// skipped.
@@ -116,7 +116,7 @@ func (m *Measurements) allHostsFlows() []flow {
 }
 
 func (m *Measurements) measureDelays(ctx context.Context, n network) error {
-	m.rtt = make(map[flow]roundTrip)
+	m.rtt = make(map[flow]rttQuantiles)
 	for _, flows := range m.pingRounds() {
 		times, err := n.ping(ctx, flows, shortPingBytes, pingPause)
 		if err != nil {
@@ -141,14 +141,14 @@ func (m *Measurements) measureRates(ctx context.Context, n network, progress fun
 	}
 	progress("bandwidth of pairs, alone and then all at once")
 	for _, f := range m.ringFlows() {
-		m.pairRates = append(m.pairRates, goodput(f))
+		m.pairGoodputs = append(m.pairGoodputs, goodput(f))
 	}
 	// A shared channel's rate is inferred only from the ring measurement, so take the median of three transfers.
 	rings := []float64{goodput(m.ringFlows()...), goodput(m.ringFlows()...), goodput(m.ringFlows()...)}
 	slices.Sort(rings)
-	m.totalRingGoodput, m.allHostsRate = rings[1], goodput(m.allHostsFlows()...)
+	m.totalRingGoodput, m.allHostsGoodput = rings[1], goodput(m.allHostsFlows()...)
 	for host := 0; host <= m.controllerIndex() && err == nil; host++ {
-		progress(fmt.Sprintf("bandwidth of %s (%d of %d)", m.name(host), host+1, m.boardCount()+1))
+		progress(fmt.Sprintf("bandwidth of %s (%d of %d)", m.hostName(host), host+1, m.boardCount()+1))
 		out, in := m.peerFlows(host)
 		m.upRates, m.downRates = append(m.upRates, goodput(out...)), append(m.downRates, goodput(in...))
 	}
@@ -158,7 +158,7 @@ func (m *Measurements) measureRates(ctx context.Context, n network, progress fun
 	// A host's link is at least as fast as any transfer that used it, and interference can only lower a measurement. So
 	// if a transfer between two boards was faster than a host's measured rate, use the faster rate.
 	for i, f := range m.ringFlows() {
-		m.upRates[f.from], m.downRates[f.to] = max(m.upRates[f.from], m.pairRates[i]), max(m.downRates[f.to], m.pairRates[i])
+		m.upRates[f.from], m.downRates[f.to] = max(m.upRates[f.from], m.pairGoodputs[i]), max(m.downRates[f.to], m.pairGoodputs[i])
 	}
 	return nil
 }
@@ -167,7 +167,7 @@ func (m *Measurements) measureRates(ctx context.Context, n network, progress fun
 func (m *Measurements) measureRTTsBySize(ctx context.Context, n network) error {
 	results := []*time.Duration{&m.shortPingRTT, &m.packetPingRTT, &m.longPingRTT}
 	for i, bytes := range []int{shortPingBytes, packetPingBytes, longPingBytes} {
-		refill := time.Duration(1.5 * 8 * float64(bytes) / m.pairRates[m.boardCount()-1] * float64(time.Second))
+		refill := time.Duration(1.5 * 8 * float64(bytes) / m.pairGoodputs[m.boardCount()-1] * float64(time.Second))
 		times, err := n.ping(ctx, []flow{{m.boardCount() - 1, 0}}, bytes, max(refill, pingPause))
 		if err != nil {
 			return err
@@ -179,14 +179,14 @@ func (m *Measurements) measureRTTsBySize(ctx context.Context, n network) error {
 
 const controllerName = "this machine"
 
-func (m *Measurements) name(host int) string {
+func (m *Measurements) hostName(host int) string {
 	if host == m.controllerIndex() {
 		return controllerName
 	}
 	return m.boardNames[host]
 }
 
-func quantiles(times []time.Duration) roundTrip {
+func quantiles(times []time.Duration) rttQuantiles {
 	slices.Sort(times)
-	return roundTrip{times[len(times)/2], times[(len(times)-1)*9/10]}
+	return rttQuantiles{times[len(times)/2], times[(len(times)-1)*9/10]}
 }

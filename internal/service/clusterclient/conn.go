@@ -103,13 +103,13 @@ func dial(ctx context.Context, id *Identity, loops int, resend []Request) (_ *Co
 		return nil, err
 	}
 	go cluster.KeepCertificates(running, id.cluster, id.node, host, id.logger, nil)
-	if err := c.connect(ctx); err != nil {
+	if err := c.awaitReplicas(ctx); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
-func (c *Conn) connect(ctx context.Context) error {
+func (c *Conn) awaitReplicas(ctx context.Context) error {
 	if _, set := ctx.Deadline(); !set {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, dialTimeout)

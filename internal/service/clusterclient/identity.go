@@ -29,15 +29,15 @@ type Identity struct {
 // LoadIdentity reads a client identity. path is a clients-N directory, or the node file in that directory. The second
 // argument adds the caller's custom protocols, and may be nil.
 func LoadIdentity(path string, own *registry.Own, logger *slog.Logger) (*Identity, error) {
-	return load(path, own, logger, func(c *cluster.Cluster) []cluster.Grant { return c.Clients })
+	return loadIdentity(path, own, logger, func(c *cluster.Cluster) []cluster.Grant { return c.Clients })
 }
 
 // LoadOperator is like [LoadIdentity], but for an operator-N directory.
 func LoadOperator(path string, own *registry.Own, logger *slog.Logger) (*Identity, error) {
-	return load(path, own, logger, func(c *cluster.Cluster) []cluster.Grant { return c.Operators })
+	return loadIdentity(path, own, logger, func(c *cluster.Cluster) []cluster.Grant { return c.Operators })
 }
 
-func load(
+func loadIdentity(
 	path string, own *registry.Own, logger *slog.Logger, grants func(*cluster.Cluster) []cluster.Grant,
 ) (*Identity, error) {
 	if err := own.Check(); err != nil {

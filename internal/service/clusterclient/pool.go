@@ -22,9 +22,9 @@ type PoolConfig struct {
 
 // Pool shares client ids among goroutines. Each id has at most one operation in flight.
 type Pool struct {
-	stopCtx  context.Context
-	sessions []Session     // by client id
-	inUse    chan struct{} // a semaphore
+	stopCtx   context.Context
+	sessions  []Session     // by client id
+	semaphore chan struct{} // a semaphore
 
 	// freeSessions is a stack, so that a light load reuses the same few clients. This matters after a leader change,
 	// because each client must discover the new leader by itself, often through a timeout.
@@ -35,7 +35,7 @@ type Pool struct {
 // AddPool adds a pool of clients to a host that has not started. Once the context is done, the pool's methods return
 // ErrClosed.
 func AddPool(stop context.Context, host *nettcp.Host, cfg PoolConfig) (*Pool, error) {
-	p := &Pool{stopCtx: stop, sessions: make([]Session, cfg.Count), inUse: make(chan struct{}, cfg.Count)}
+	p := &Pool{stopCtx: stop, sessions: make([]Session, cfg.Count), semaphore: make(chan struct{}, cfg.Count)}
 	loops := max(cfg.Loops, 1)
 	perLoop := (cfg.Count + loops - 1) / loops
 	for from := 0; from < cfg.Count; from += perLoop {
@@ -72,7 +72,7 @@ func (p *Pool) Acquire(ctx context.Context) (*Session, error) {
 		return nil, context.Cause(ctx)
 	}
 	select {
-	case p.inUse <- struct{}{}:
+	case p.semaphore <- struct{}{}:
 	case <-p.stopCtx.Done():
 		return nil, ErrClosed
 	case <-ctx.Done():
@@ -89,7 +89,7 @@ func (p *Pool) put(s *Session) {
 	p.mu.Lock()
 	p.freeSessions = append(p.freeSessions, s)
 	p.mu.Unlock()
-	<-p.inUse
+	<-p.semaphore
 }
 
 // Invoke runs one operation on a free client id.

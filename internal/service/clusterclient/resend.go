@@ -25,23 +25,23 @@ type Request struct {
 type Resent struct {
 	// Results maps each answered request to its result. Requests that timed out are absent.
 	Results map[protocols.RequestKey][]byte
-	// Ordering is true if the cluster kept executing other requests while results were missing. In that case the replicas
-	// have discarded the missing results; no outage has delayed them.
+	// Ordering is true if the cluster kept executing other requests while results were missing. In that case the results
+	// are missing because the replicas have discarded them, not because of an outage.
 	Ordering bool
 }
 
-// While results are missing, Resend submits up to maxProbes no-ops at equal intervals. Resent.Ordering is set if at
-// least minProbes of them are executed.
-const minProbes, maxProbes = 3, 7
+// While results are missing, Resend submits up to maxNoOps no-ops at equal intervals. Resent.Ordering is set if at
+// least minExecutedNoOps of them are executed.
+const minExecutedNoOps, maxNoOps = 3, 7
 
 // Resend sends requests again under their original client ids and timestamps. Replicas execute the requests that are
 // new to them, and answer the other requests from their reply cache. They ignore a request if its client id has since
 // been used for a later request. If no quorum connects within the timeout, the error wraps context.DeadlineExceeded.
 // Resend can be repeated.
 //
-// It uses a separate connection, so that new requests never continue from old timestamps. It sends no-ops under a
-// client id that is not among the requests, so the list that is passed in must include every request whose result the
-// caller still needs.
+// Resend uses a separate connection, so that new requests never continue from old timestamps. While results are
+// missing, it sends no-ops under a client id that none of the requests uses. A no-op replaces that id's cached result,
+// so the list must include every request whose result the caller still needs.
 func Resend(ctx context.Context, id *Identity, requests []Request, timeout time.Duration) (Resent, error) {
 	dialing, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -66,16 +66,16 @@ func Resend(ctx context.Context, id *Identity, requests []Request, timeout time.
 		})
 	}
 	probes := make(chan int)
-	go func() { probes <- submitNoOps(waiting, c.pool.spareSession(requests), timeout/(maxProbes+1)) }()
+	go func() { probes <- submitNoOps(waiting, c.pool.spareSession(requests), timeout/(maxNoOps+1)) }()
 	wg.Wait()
 	cancel()
-	ordering := <-probes >= minProbes
+	ordering := <-probes >= minExecutedNoOps
 	return Resent{results, ordering}, errors.Join(ctx.Err(), c.Close())
 }
 
 // submitNoOps submits a no-op after each interval until ctx is done, and returns how many were executed. s may be nil.
 func submitNoOps(ctx context.Context, s *Session, interval time.Duration) (executed int) {
-	for ; s != nil && executed < maxProbes; executed++ {
+	for ; s != nil && executed < maxNoOps; executed++ {
 		select {
 		case <-ctx.Done():
 			return executed
@@ -102,9 +102,9 @@ func (p *Pool) spareSession(requests []Request) *Session {
 // It returns the number of ids that remain available.
 func (c *Conn) ReserveSpare() int {
 	if len(c.pool.sessions) > 1 {
-		c.pool.inUse <- struct{}{}
+		c.pool.semaphore <- struct{}{}
 	}
-	return cap(c.pool.inUse) - len(c.pool.inUse)
+	return cap(c.pool.semaphore) - len(c.pool.semaphore)
 }
 
 // rewindTimestamps resets the timestamps so that each request is the next request of its client. The host must not have

@@ -20,8 +20,8 @@ import (
 
 const (
 	// ProposalFile is the name of the file that holds a [Proposal].
-	ProposalFile   = cluster.DeviceProposalFile
-	proposalSchema = 1
+	ProposalFile          = cluster.DeviceProposalFile
+	proposalSchemaVersion = 1
 )
 
 // HexKey is a public key that is written as hexadecimal text.
@@ -59,7 +59,7 @@ type proposedEntry struct {
 }
 
 func newProposal(a *device.Authority, entries []device.Entry) *Proposal {
-	p := &Proposal{Schema: proposalSchema, Cluster: a.Cluster, Approvals: a.Approvals, Signatures: map[HexKey][][]byte{}}
+	p := &Proposal{Schema: proposalSchemaVersion, Cluster: a.Cluster, Approvals: a.Approvals, Signatures: map[HexKey][][]byte{}}
 	for _, key := range a.Administrators {
 		p.Administrators = append(p.Administrators, HexKey(key))
 	}
@@ -87,8 +87,8 @@ func ReadProposal(path string) (*Proposal, error) {
 }
 
 func (p *Proposal) check() error {
-	if p.Schema != proposalSchema {
-		return fmt.Errorf("it has schema %d, but this program reads schema %d", p.Schema, proposalSchema)
+	if p.Schema != proposalSchemaVersion {
+		return fmt.Errorf("it has schema %d, but this program reads schema %d", p.Schema, proposalSchemaVersion)
 	}
 	if p.Signatures == nil {
 		return errors.New("the field signatures is missing")

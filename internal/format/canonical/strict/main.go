@@ -19,11 +19,11 @@ import (
 )
 
 var (
-	decoderPattern   = regexp.MustCompile(`(?ms)^func \(z \*(\w+)\) UnmarshalMsg\(.*?^}$`)
-	replaceableReads = regexp.MustCompile(`\bmsgp\.(Read(?:Uint64|Uint32|Uint8|Int32|ArrayHeader|Exact)Bytes|ReadBytesHeader)\b`)
-	msgpReads        = regexp.MustCompile(`\bmsgp\.(?:Read\w*|Skip)\b`)
-	// singleEncodingReaders matches the msgp readers that accept only one encoding.
-	singleEncodingReaders = regexp.MustCompile(`^msgp\.Read(?:Bool|Nil)Bytes$`)
+	decoderPattern         = regexp.MustCompile(`(?ms)^func \(z \*(\w+)\) UnmarshalMsg\(.*?^}$`)
+	replaceableReadPattern = regexp.MustCompile(`\bmsgp\.(Read(?:Uint64|Uint32|Uint8|Int32|ArrayHeader|Exact)Bytes|ReadBytesHeader)\b`)
+	msgpReadPattern        = regexp.MustCompile(`\bmsgp\.(?:Read\w*|Skip)\b`)
+	// singleEncodingReadPattern matches the msgp readers that accept only one encoding.
+	singleEncodingReadPattern = regexp.MustCompile(`^msgp\.Read(?:Bool|Nil)Bytes$`)
 )
 
 func main() {
@@ -60,9 +60,9 @@ func makeDecodersStrict(data []byte, source *ast.File) ([]byte, error) {
 	lax := map[string]bool{}
 	data = decoderPattern.ReplaceAllFunc(data, func(f []byte) []byte {
 		name := decoderPattern.FindSubmatch(f)[1]
-		rewritten := replaceableReads.ReplaceAll(f, []byte("canonical.$1"))
-		for _, read := range msgpReads.FindAll(rewritten, -1) {
-			if !singleEncodingReaders.Match(read) {
+		rewritten := replaceableReadPattern.ReplaceAll(f, []byte("canonical.$1"))
+		for _, read := range msgpReadPattern.FindAll(rewritten, -1) {
+			if !singleEncodingReadPattern.Match(read) {
 				lax[string(name)] = true
 				return bytes.ReplaceAll(f, []byte("msgp.ReadStringBytes"), []byte("canonical.ReadStringBytes"))
 			}

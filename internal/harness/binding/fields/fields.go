@@ -107,9 +107,9 @@ func (f Field) Apply(c Change) {
 	case f.Kind() == reflect.Bool:
 		f.SetBool(!f.Bool())
 	case f.CanInt():
-		f.SetInt(f.Int() ^ 1<<f.bit(c))
+		f.SetInt(f.Int() ^ 1<<f.bitIndex(c))
 	case f.CanUint():
-		f.SetUint(f.Uint() ^ 1<<f.bit(c))
+		f.SetUint(f.Uint() ^ 1<<f.bitIndex(c))
 	case c == LowBit:
 		f.Bytes()[0] ^= 1
 	default:
@@ -117,7 +117,7 @@ func (f Field) Apply(c Change) {
 	}
 }
 
-func (f Field) bit(c Change) int {
+func (f Field) bitIndex(c Change) int {
 	if c == HighBit {
 		return f.Type().Bits() - 1
 	}
@@ -128,11 +128,11 @@ func (f Field) bit(c Change) int {
 // structs inside another list has one. A type that contains itself is left empty at the inner level.
 func Example(t reflect.Type) any {
 	p := reflect.New(t)
-	fill(p.Elem(), new(uint8), nil)
+	fillExample(p.Elem(), new(uint8), nil)
 	return p.Interface()
 }
 
-func fill(v reflect.Value, counter *uint8, outer []reflect.Type) {
+func fillExample(v reflect.Value, counter *uint8, outer []reflect.Type) {
 	if slices.Contains(outer, v.Type()) {
 		return
 	}
@@ -150,10 +150,10 @@ func fill(v reflect.Value, counter *uint8, outer []reflect.Type) {
 		copy(v.Bytes(), slices.Repeat([]byte{*counter}, v.Len()))
 	case kind == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		fill(v.Elem(), counter, outer)
+		fillExample(v.Elem(), counter, outer)
 	case kind == reflect.Struct:
 		for _, f := range encodedFields(v.Type()) {
-			fill(v.FieldByIndex(f.Index), counter, outer)
+			fillExample(v.FieldByIndex(f.Index), counter, outer)
 		}
 	case kind == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 2, 2))
@@ -164,7 +164,7 @@ func fill(v reflect.Value, counter *uint8, outer []reflect.Type) {
 		fallthrough
 	case kind == reflect.Array:
 		for i := range v.Len() {
-			fill(v.Index(i), counter, outer)
+			fillExample(v.Index(i), counter, outer)
 		}
 	}
 }
