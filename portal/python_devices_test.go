@@ -16,7 +16,9 @@ import (
 	"github.com/edgebft/edgebft/internal/app/founders"
 	"github.com/edgebft/edgebft/internal/harness/python"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // devicePrograms returns the Python examples from the documentation page about connecting devices.
@@ -105,11 +107,23 @@ account.send("AccountOpen", account_key(seed), 1, 0, 0, others=[(NEW_KEY, 0, see
 	require.Regexp(t, "^[0-9a-f]{32} .*account.*\n$", run(concentrator), "only the unknown device is rejected")
 	require.Equal(t, 5, measure(50), "the sensor recovers from an outdated nonce")
 
+	newKey := founders.Seed{3, 31: 1}
+	owner, err := client.New(second.url).Account(t.Context(), w.seeds["alice"])
+	require.NoError(t, err)
+	_, err = owner.Send(t.Context(), &market.DeviceRekey{Device: id, Key: market.Key(newKey.Public())},
+		market.Signer{Role: market.RoleDevice, Seed: newKey})
+	require.NoError(t, err)
+	require.NoError(t, os.Remove(filepath.Join(dir, "sensor.key")))
+	require.NoError(t, newKey.Write(filepath.Join(dir, "sensor.key")))
+	measure, _ = start()
+	require.Equal(t, 6, measure(60), "the sensor finds its ID after a key replacement")
+	require.Contains(t, run(strings.ReplaceAll(login, ":8080", ":8081")), fmt.Sprintf(" %x ", id))
+
 	var values []any
 	for _, r := range second.get(fmt.Sprintf("/v1/devices/%x/readings", id))["readings"].([]any) {
 		values = append(values, r.(map[string]any)["value"])
 	}
-	require.Equal(t, []any{"10", "20", "30", "230", "50"}, values)
+	require.Equal(t, []any{"10", "20", "30", "230", "50", "60"}, values)
 }
 
 func TestPythonFailoverAndBatchRetries(t *testing.T) {

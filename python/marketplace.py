@@ -427,12 +427,14 @@ class Account:
 class Device:
     """A registered device. It stores only its key: the ledger has its nonce and its last sequence number.
 
-    Pass device_id if the device's key was replaced. fee defaults to Portal.minimum_fee.
+    Without device_id, the first request looks the ID up by the key, which may have been replaced since registration.
+    fee defaults to Portal.minimum_fee.
     """
 
     def __init__(self, portal: Portal, seed: bytes, device_id: bytes = b"", fee: int | None = None) -> None:
         self.portal, self.seed, self.key, self.fee = portal, seed, account_key(seed), fee
         self.id = device_id or sha(self.key)[:16]
+        self._identified = bool(device_id)
         self._loaded = False  # whether the following fields match the ledger
         self._account = self._nonce = self._sequence = self._time = self._fee = 0
 
@@ -444,6 +446,7 @@ class Device:
 
     def mqtt_login(self) -> tuple[str, str, str]:
         """Returns the address of the current portal's broker, a user name, and a password valid for 30 minutes."""
+        self._identify()
         status = self.portal.ask("/v1/status")
         if not (broker := status.get("broker")):
             raise ValueError(f"the portal {self.portal.url} has no MQTT broker; start it with --mqtt")
@@ -452,6 +455,16 @@ class Device:
         message = b"BFTMKT/pass/v1" + fields + broker["address"].encode()
         signature = Ed25519PrivateKey.from_private_bytes(self.seed).sign(message)
         return broker["address"], self.id.hex(), base64.urlsafe_b64encode(u64(expiry) + signature).decode()
+
+    def _identify(self) -> None:
+        if self._identified:
+            return
+        try:
+            self.id = bytes.fromhex(self.portal.ask("/v1/device-keys/" + self.key.hex())["device"])
+            self._identified = True
+        except Refused as e:
+            if e.problem["status"] != 404:  # 404: the device is not registered yet, or the portal lacks this route
+                raise
 
     def _fetch(self, path: str, if_absent: str) -> dict[str, Any]:
         try:
@@ -465,6 +478,7 @@ class Device:
         if self._loaded:
             return
         account = self._fetch("/v1/accounts?key=" + self.key.hex(), "has no account; run edgebft portal register")
+        self._identify()
         record = self._fetch("/v1/devices/" + self.id.hex(), "is not registered; run edgebft portal register")
         self._account, self._nonce = int(account["account"]), int(account["nonce"])
         self._sequence, self._time = int(record["readSeq"]), int(record["readTime"])
