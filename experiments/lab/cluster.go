@@ -218,7 +218,7 @@ func ClusterUp(ctx context.Context, w IO, o ClusterOptions) error {
 		return err
 	}
 	awaitReplay(wait, healthOf(c, nil).quorum, c.Status)
-	return ClusterStatus(ctx, w, o)
+	return reportStatus(ctx, w, o, true)
 }
 
 // ClusterFault injects a fault into a replica, identified by its number, or into the network. args holds the kind of

@@ -19,6 +19,12 @@ import (
 
 // ClusterStatus prints the state of every replica.
 func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
+	return reportStatus(ctx, w, o, false)
+}
+
+// reportStatus implements ClusterStatus. If the cluster has just started, no portal can have advanced ledger time yet,
+// so a stopped clock causes no warning.
+func reportStatus(ctx context.Context, w IO, o ClusterOptions, justStarted bool) error {
 	c, _, err := openToRead(ctx, w, o.Dir)
 	if err != nil {
 		return err
@@ -38,7 +44,7 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 	_, f := c.Size()
 	markDivergenceByPanics(list, f)
 	h := healthOf(c, list)
-	if problem := describeStoppedClock(list, h); problem != "" {
+	if problem := describeStoppedClock(list, h); problem != "" && !justStarted {
 		defer fmt.Fprintln(w.Err, "warning:", problem)
 	}
 	var verdict error

@@ -4,6 +4,7 @@ package golden
 
 import (
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -58,6 +59,20 @@ func TestDemo(t *testing.T) {
 		require.Equal(t, want.Devices, devices.Items)
 		requireRecoveredFromLog(t, c)
 	})
+}
+
+// A stored demo's last clock tick is long ago. That is a fault of a running cluster, but not of a starting cluster.
+func TestOnlyStatusWarnsOfStoppedLedgerTime(t *testing.T) {
+	testenv.Campaign(t)
+	t.Parallel()
+	_, c := openDemo(t, filepath.Join("testdata", testenv.LastRelease(t), "portal", "demo.tar.zst"))
+	warns := func(command string) bool {
+		out, err := exec.Command(testenv.Program(t, "edgebft"), "cluster", command, c.Dir).CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		return strings.Contains(string(out), "ledger time has stood still")
+	}
+	require.False(t, warns("up"))
+	testenv.Eventually(t, "cluster status warns", func() bool { return warns("status") })
 }
 
 // openDemo unpacks a demo and prepares its cluster to run on this machine.
