@@ -88,7 +88,7 @@ func (v *portalSession) checkChargeDeposit(ctx context.Context, t market.Tariff,
 	if least := t.Price(0, 0); deposit < least {
 		return fmt.Errorf("a maximum payment of %d is below the station's minimum of %d: raise --max", deposit, least)
 	}
-	const noShowRules, hourMS = 5, 3_600_000
+	const noShowRules = 5
 	rules, err := fetchParam(ctx, v.client, market.RulesVersion)
 	if err != nil || rules < noShowRules {
 		return err
@@ -97,7 +97,7 @@ func (v *portalSession) checkChargeDeposit(ctx context.Context, t market.Tariff,
 	if err != nil {
 		return err
 	}
-	noShow := market.Tariff{HourPrice: t.HourPrice, MinPrice: (ms + hourMS - 1) / hourMS * hold}
+	noShow := market.Tariff{HourPrice: t.HourPrice, MinPrice: (ms + msPerHour - 1) / msPerHour * hold}
 	if fee := noShow.Price(0, ms); deposit < fee {
 		return fmt.Errorf("a maximum payment of %d does not cover the no-show fee of %d: raise --max or shorten --for",
 			deposit, fee)
