@@ -66,7 +66,7 @@ func (s *Scenario) Forgetful() []Node {
 	return out
 }
 
-// checkWholeProcesses rejects a list of nodes that names only some clients of a process, because a fault affects the whole
+// checkWholeProcesses rejects a node list that names only some clients of a process, because a fault affects the whole
 // process.
 func (s *Scenario) checkWholeProcesses(nodes []Node) error {
 	named := make(map[int]bool)

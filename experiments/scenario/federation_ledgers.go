@@ -128,8 +128,8 @@ func (s *Scenario) applyLedgerOverrides(o *FederatedLedger) {
 	s.Membership = cmp.Or(o.Membership, s.Membership)
 }
 
-// resolveLedgerScenario resolves the ledger scenario l, using the files that s has already read. The key in an error is prefixed
-// with path.
+// resolveLedgerScenario resolves the ledger scenario l, using the files that s has already read. The key in an error is
+// prefixed with path.
 func (s *Scenario) resolveLedgerScenario(c *Catalog, l *Scenario, path string) error {
 	own := *c
 	own.Files = map[string]*File{s.Topology: s.TopologyFile, s.Costs: s.CostsFile, s.Workload.Trace: s.Workload.TraceFile}
@@ -147,8 +147,8 @@ func (s *Scenario) resolveLedgerScenario(c *Catalog, l *Scenario, path string) e
 	return err
 }
 
-// resolveSingleClusterBaseline builds the baseline that a federation is compared with: one cluster that spans all sites. The hosts
-// of each site have wired links, and share the site's uplink.
+// resolveSingleClusterBaseline builds the baseline that a federation is compared with: one cluster that spans all
+// sites. The hosts of each site have wired links, and share the site's uplink.
 func (s *Scenario) resolveSingleClusterBaseline(c *Catalog) error {
 	f, l := s.Federation, s.siteScenario()
 	o := f.Hub

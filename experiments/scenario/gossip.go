@@ -216,7 +216,8 @@ func (g *Gossip) warmup() strict.Duration {
 	return g.Round * strict.Duration(g.Useful()+g.Window+1)
 }
 
-// cooldown is the time until the last updates have expired, and the verdicts on their forwarding are final.
+// cooldown is the time until the last updates have expired, and the verdicts are final for the members that had to
+// forward those updates.
 func (g *Gossip) cooldown() strict.Duration { return g.Round * strict.Duration(g.Useful()+3) }
 
 // checkGossip rejects settings that are not modelled or that contradict each other.

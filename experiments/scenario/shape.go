@@ -9,8 +9,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// expandPortalsShorthand expands the shorthand key "portals" into Gateways. Values that the scenario sets under "gateways" take
-// precedence.
+// expandPortalsShorthand expands the shorthand key "portals" into Gateways. Values that the scenario sets under
+// "gateways" take precedence.
 func (s *Scenario) expandPortalsShorthand() {
 	if s.Portals == 0 || s.doc.HasKey("gateways.mode") && !s.Gateways.Options().Portals {
 		return

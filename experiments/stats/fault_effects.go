@@ -29,8 +29,8 @@ type degradation struct {
 	goodputRatio, outcomeRatio, latencyRatio float64
 }
 
-// hasOnlyCrashesInWindow reports whether crashes are a group's only disturbance, and at least one crash may occur after the
-// warm-up.
+// hasOnlyCrashesInWindow reports whether crashes are a group's only disturbance, and at least one crash may occur after
+// the warm-up.
 func (g *Group) hasOnlyCrashesInWindow() bool {
 	s := g.Scenario
 	return len(s.Adversaries) == 0 &&
@@ -179,9 +179,9 @@ func (c *crashEffect) outageText() string {
 	return display.Decimals(c.outageMS/1000, 2) + " s"
 }
 
-// disturbanceName returns a short name for the faults and attacks of the groups. If there are several kinds of fault or
-// attack, the result gives the number of kinds. Otherwise the result is the name of the suite's variant or run. If
-// those names merely repeat the protocol, the result is the kind of fault.
+// disturbanceName returns a short name for the faults and attacks of the groups. If the groups differ in their kinds of
+// fault or attack, the result gives the number of distinct combinations. Otherwise the result is the name of the
+// suite's variant or run. If those names merely repeat the protocol, the result is the kind of fault.
 func disturbanceName(groups []*Group) string {
 	kinds := func(g *Group) string {
 		var list []string

@@ -20,8 +20,9 @@ const (
 	minSeedsForRange = 3
 )
 
-// A closed loop is past its knee once its latency is kneeLatencyFactor times the lowest latency. Requests then spend 80 %
-// of their time in queues, so by Little's law the bottleneck's utilisation is about 80 % too (saturationPermille).
+// A closed loop is past its knee once its latency is kneeLatencyFactor times the lowest latency. At that point,
+// requests spend 80 % of their time in queues, so by Little's law the bottleneck's utilisation is about 80 % too
+// (saturationPermille).
 const kneeLatencyFactor = 5
 
 // measurement summarises a metric over the seeds of a configuration.
@@ -51,7 +52,8 @@ func (m *measurement) tiesWith(o *measurement) bool {
 	return math.Abs(m.median-o.median) <= tolerance*min(m.median, o.median) || m.min <= o.max && o.min <= m.max
 }
 
-// loadLevel returns a sort key for the offered load: the requests in flight of a closed loop, or the rate of an open loop.
+// loadLevel returns a sort key for the offered load: the requests in flight of a closed loop, or the rate of an open
+// loop.
 func (g *Group) loadLevel() int64 {
 	if w := &g.Scenario.Workload; w.Kind == workloads.Closed {
 		return int64(g.Scenario.Clients) * int64(max(w.Outstanding, 1))

@@ -87,7 +87,7 @@ func (rule PeakRule) Find(groups []*Group) *Peak {
 }
 
 // bestRuns returns the best admitted run of each seed, sorted by ascending rate. The result "overloaded" is true if
-// some load was too heavy: most runs at that load were saturated or not admitted.
+// some load was too heavy: most runs at that load were saturated, or most were not admitted.
 func (rule PeakRule) bestRuns(groups []*Group) (runs []admittedRun, overloaded bool) {
 	best := map[int64]admittedRun{}
 	for _, g := range groups {

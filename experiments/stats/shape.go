@@ -59,8 +59,8 @@ func (g *Group) RadioUse() string {
 	return ""
 }
 
-// radiosMatchValue returns the value that a suite.Match on the key "radios" is compared with. On a Wi-Fi channel, the value is
-// the same at every load of a curve.
+// radiosMatchValue returns the value that a suite.Match on the key "radios" is compared with. On a Wi-Fi channel, the
+// value is the same at every load of a curve.
 func (g *Group) radiosMatchValue() string {
 	switch {
 	case g.sharedRadioCount > 0:

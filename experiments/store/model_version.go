@@ -105,8 +105,8 @@ func (s *Store) addModelDir(x *Suite) (err error) {
 	return syncDir(s.Dir)
 }
 
-// archiveToModelDir moves a suite's figures, reports and indexes to the suite's ModelDir. It is called before a suite of
-// another model version takes over the directory.
+// archiveToModelDir moves a suite's figures, reports and indexes to the suite's ModelDir. It is called before a suite
+// of another model version takes over the directory.
 func (s *Store) archiveToModelDir(x *Suite) error {
 	if !s.hasModelVersion(x.ModelVersion) {
 		return nil

@@ -17,8 +17,8 @@ const (
 	// maxUnusableLoads is the number of consecutive unusable loads at which a search gives up.
 	maxUnusableLoads = 3
 	// plateauGainPercent is the gain in goodput below which more clients only lengthen the queues. Near the plateau each
-	// doubling gains about half as much as the last, so plateauGainPercent also bounds the total gain at the heavier loads
-	// that the search does not measure.
+	// doubling gains about half as much as the last, so plateauGainPercent also bounds the total gain at the heavier
+	// loads that the search does not measure.
 	plateauGainPercent = 5
 	// A peak is accepted only if it was measured over at least peakWindowFactor times the scenario's minimum window.
 	peakWindowFactor = 3

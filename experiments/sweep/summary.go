@@ -118,8 +118,8 @@ func (r *Report) verdictSentences() []string {
 		formatCounts("Published numbers", published)+"--details prints all tables.")
 }
 
-// formatCounts counts how often each word occurs, and formats the counts as in "Cells: 1 failed, 7 ok. ". It returns "" for no
-// words.
+// formatCounts counts how often each word occurs, and formats the counts as in "Cells: 1 failed, 7 ok. ". It returns ""
+// for no words.
 func formatCounts(subject string, words []string) string {
 	if len(words) == 0 {
 		return ""

@@ -172,7 +172,7 @@ func (s *auction) onResult(g *Generator, j *job, code market.Code, result []byte
 			return
 		}
 		if s.mode == market.Full {
-			g.confirmEvent(fullDeposit)
+			g.confirmEvent(fullDepositPaid)
 		}
 		s.scheduleReveal(g, j.arg)
 	case stepReveal:

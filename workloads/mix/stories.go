@@ -19,7 +19,7 @@ const (
 	certifiedRegistration storyEvent = iota
 	deviceSale
 	batchRequested
-	fullDeposit
+	fullDepositPaid
 	winnerDefaulted
 	providerSlashed
 	providerReplaced
@@ -36,7 +36,7 @@ var events = [numEvents]struct {
 	certifiedRegistration: {"certified_registrations", Register},
 	deviceSale:            {"devices_sold", Register},
 	batchRequested:        {"batch_requests", Auction},
-	fullDeposit:           {"full_deposits", Auction},
+	fullDepositPaid:       {"full_deposits", Auction},
 	winnerDefaulted:       {"winners_defaulted", Auction},
 	providerSlashed:       {"providers_slashed", Service},
 	providerReplaced:      {"providers_replaced", Service},

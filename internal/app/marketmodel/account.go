@@ -74,8 +74,8 @@ func (l *Ledger) cancelPendingRekey(p *market.RekeyObject) market.Code {
 	return market.OK
 }
 
-// applyPendingKey completes an account's pending key change. It is for a change that the account's owner has not
-// objected to. The account keeps its old key if the new key is already in use.
+// applyPendingKey completes an account's pending key change, which the account's owner has not objected to. The account
+// keeps its old key if the new key is already in use.
 func (l *Ledger) applyPendingKey(a *account) {
 	if l.accountWithKey(a.pendingRekey.key) == 0 {
 		a.key, a.keyChanged = a.pendingRekey.key, true

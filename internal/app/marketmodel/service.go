@@ -602,8 +602,8 @@ func (l *Ledger) countedBallot(v *service, x *vote) ballot {
 	return x.result
 }
 
-// tallyAndSettle counts the votes on a service epoch, and settles the epoch if one result has enough support. It reports whether
-// the epoch was settled.
+// tallyAndSettle counts the votes on a service epoch, and settles the epoch if one result has enough support. It
+// reports whether the epoch was settled.
 //
 // The support g of a result is the product of its voters' weights. A result wins if g/(1+Σg) > 1 - 1/trust, where Σg is
 // summed over all results and "trust" is a parameter in the service's terms.
