@@ -85,7 +85,7 @@ func (f *Follower) addPiece(p *Piece, encoded []byte, counter *uint64) error {
 	}
 	if s.start > f.receivedPosition() {
 		f.nextBlock.bufferPiece(s)
-	} else if f.backlog.bytes < dropOffersBacklogBytes {
+	} else if f.backlog.bytes < backlogBytesToDropOffers {
 		f.extendBlock(s, counter)
 		f.drainWaitingPieces()
 	}
@@ -206,7 +206,7 @@ func (f *Follower) advanceTo(c *smr.Certificate, pieces [][]byte) {
 	}
 }
 
-// suspend suspends the follower: it no longer fetches blocks or serves its peers.
+// suspend stops the follower from fetching blocks and serving its peers.
 func (f *Follower) suspend() {
 	f.stopped, f.backlog = true, backlog{}
 	f.stopReader()

@@ -78,7 +78,8 @@ type Stats struct {
 	Retried, GivenUp uint64
 	// Expired counts the transactions that were not sent because their deadline had passed.
 	Expired uint64
-	// Surplus counts the sampling-verified services that were started because no epoch was available to vote on.
+	// Surplus counts the extra services, verified by sampling, that the generator posted to keep up the load when no
+	// regular session could start. See [Config.SampleSurplus].
 	Surplus uint64
 	// Promises counts off-ledger payments.
 	Promises uint64

@@ -68,10 +68,10 @@ func (s *Source) isEligible(i int, term uint64) bool {
 	return term >= a.firstRejoinTerm
 }
 
-// countDepartures penalizes each relay that leaves the roster, by doubling its wait before it may rejoin. A member's
+// penalizeDepartures penalizes each relay that leaves the roster, by doubling its wait before it may rejoin. A member's
 // last rounds are not audited, so a free rider could otherwise profit from leaving often. If gossip ends for all
 // relays, that is an outage, and no relay is penalized.
-func (s *Source) countDepartures(previous, next *Roster) {
+func (s *Source) penalizeDepartures(previous, next *Roster) {
 	if t := s.gossip.tier; !t.hasEnoughMembers(previous) || !t.hasEnoughMembers(next) {
 		return
 	}

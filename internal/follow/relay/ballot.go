@@ -145,7 +145,7 @@ func (s *Source) shouldStoreRoster(c *Certified) bool {
 func (s *Source) adoptRoster(c *Certified) {
 	g := &s.gossip
 	if previous := g.rosters.at(c.Roster.Term - 1); previous != nil && g.rosters.lacks(c.Roster.Term) {
-		s.countDepartures(&previous.Roster, &c.Roster)
+		s.penalizeDepartures(&previous.Roster, &c.Roster)
 	}
 	g.rosters.put(c)
 	g.prepareNextTerm()

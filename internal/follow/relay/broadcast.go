@@ -15,7 +15,8 @@ import (
 // others. With timely links, all correct agents therefore end with the same views, no matter when and to whom the
 // faulty agents send their own views.
 
-// acceptedView is a [View] (list of relays to admit) that this agent has accepted. Each authoring agent has one entry.
+// acceptedView is a [View] (list of relays to admit) that this agent has accepted. A ballot holds one acceptedView per
+// author.
 type acceptedView struct {
 	view        *View
 	digest      protocols.Digest

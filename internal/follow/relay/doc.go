@@ -126,8 +126,8 @@
 // never listed as newly joined. A relay can leave the roster, and then its last two rounds go unchecked. It can also
 // fall silent, and is then removed as unresponsive within two terms. Both cases look like a crash, so neither leads to
 // a conviction. Instead, each departure doubles the wait before the next admission, from 1 up to 16 terms. It takes
-// eight consecutive terms of membership to undo one doubling (countDepartures). The agents keep these counts in memory,
-// per tier.
+// eight consecutive terms of membership to undo one doubling (penalizeDepartures). The agents keep these counts in
+// memory, per tier.
 //
 // A relay that never joins a roster gets the same service as a leaf: it pulls every block from a member, one hop later,
 // and forwards nothing. It is never convicted, because it looks just like a relay with a slow link. A barred relay may

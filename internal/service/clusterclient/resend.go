@@ -41,7 +41,7 @@ const minExecutedNoOps, maxNoOps = 3, 7
 //
 // Resend uses a separate connection, so that new requests never continue from old timestamps. While results are
 // missing, it sends no-ops under a client id that none of the requests uses. A no-op replaces that id's cached result,
-// so the list must include every request whose result the caller still needs.
+// so the caller must pass in every request whose result it still needs.
 func Resend(ctx context.Context, id *Identity, requests []Request, timeout time.Duration) (Resent, error) {
 	dialing, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

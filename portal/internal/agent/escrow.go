@@ -27,7 +27,7 @@ type Escrow struct {
 	// price.
 	Celsius, Penalty float64
 	// Payee is the account of the seller. If it is 0, the payee is the custodian of an existing parcel; for a new parcel,
-	// the consignee must name the payee on receiving it (Carrier.Payees).
+	// the consignee identifies the payee on receiving it, through Carrier.Payees or the seller's shipping document.
 	Payee uint64
 }
 
