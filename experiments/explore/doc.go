@@ -87,9 +87,10 @@
 //
 // In the strategy "pctcp", random priorities decide the delivery order before GST ([netsim.Priorities]). Suppose that a
 // run has k messages, that at most w of them are mutually concurrent (w is the width of their causal order), and that a
-// bug depends on the order of d messages. Each schedule then finds the bug with a probability of at least 1/(w(w+1)/2 *
-// k^(d-1)). The strategy draws d from 1 to 3, and k from the powers of two from 16 to 512. The priorities do not affect
-// faults, attacks or timers; timers fire when they are due. Losses and partitions apply when messages are sent.
+// bug depends on the order of d messages. Each schedule of this strategy then finds the bug with a probability of at
+// least 1/(w(w+1)/2 * k^(d-1)). The strategy draws d from 1 to 3, and k from the powers of two from 16 to 512. The
+// priorities do not affect faults, attacks or timers; timers fire when they are due. Losses and partitions apply when
+// messages are sent.
 //
 // Topologies whose links are slower than 10 Mbit/s are not drawn: with a cluster's usual timeouts, the queues of such
 // links grow without bound in any schedule. Narrowband radio is studied separately, with suitable timeouts.

@@ -84,8 +84,8 @@ func (x *openedSuite) selectStore(ctx context.Context, w IO, o SweepOptions) err
 	return nil
 }
 
-// describeMachineDifference describes how the given machines differ from the machines recorded in a store, or returns "". The
-// result "unknown" is true if some cells do not record their machines.
+// describeMachineDifference describes how the given machines differ from the machines recorded in a store, or returns
+// "". The result "unknown" is true if some cells do not record their machines.
 func describeMachineDifference(s *store.Store, machines []result.Machine) (difference string, unknown bool) {
 	if n := len(calibratedMachines(s)); n > 0 && n != len(machines) {
 		return fmt.Sprintf("%d were calibrated, not %d", n, len(machines)), false

@@ -118,8 +118,8 @@ func checkPapers(w IO, ids []string) error {
 	return nil
 }
 
-// checkReproducible returns the reasons why a target cannot be reproduced. It also returns the target's number of published values
-// and claims.
+// checkReproducible returns the reasons why a target cannot be reproduced. It also returns the target's number of
+// published values and claims.
 func (p *paperSuite) checkReproducible(t *suite.Target) (problems []string, n int) {
 	if t.Source == "" {
 		problems = append(problems, "no source")

@@ -92,7 +92,7 @@ func (x *openedSuite) readGroups() ([]*store.Record, []*stats.Group, error) {
 	}
 	// Select the cells that were actually run, because a later release may expand the suite to different cells. As an
 	// exception, include all records if the id of a cell that searches for the peak load has changed, because the trial
-	// runs of that cell can then not be identified.
+	// runs of that cell can no longer be identified.
 	mine := map[string]bool{}
 	for _, id := range x.recordedIDs {
 		mine[id] = true
@@ -177,8 +177,8 @@ func checkFigureOverwrite(dir string, r *figure.Rendered) error {
 	return nil
 }
 
-// discoverEnvironment describes this program and host. The function in its field Same detects results that are unaffected by
-// later code changes.
+// discoverEnvironment describes this program and host. The function in the result's field Same detects results that are
+// unaffected by later code changes.
 func discoverEnvironment(c *scenario.Catalog) *store.Environment {
 	env := store.Discover("")
 	env.Same = codediff.New(env.Revision, c).Same

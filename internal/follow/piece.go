@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// A block is split into pieces of about targetPieceBytes. A piece is larger only if it cannot be split, because it
-// holds a single request, or a variable-length (coalesced) block of package smr.
+// A block is split into pieces of about targetPieceBytes. A piece is larger in only two cases: the piece holds a single
+// large request, or the piece is a whole variable-length (coalesced) block of package smr. Such blocks are never split.
 const (
 	targetPieceBytes = 32 << 10
 	maxPieceBytes    = protocols.MaxOperation + 256<<10

@@ -229,8 +229,9 @@ func (g *Generator) startSampledService() bool {
 		epochMS: max(g.windowMS(), 2*(g.whenLedgerPasses(0)+g.latencyMS())),
 	}
 	if g.cfg.Stories {
-		// A provider replacement starts after every votesPerHiring votes. Count this sampled service as a vote, so that
-		// replacements continue even if no epoch is left to vote on.
+		// startService starts a hiring session, which replaces a provider, when votesSinceHiring reaches votesPerHiring.
+		// Votes cease once every epoch has been voted on, so sampled services also increment the counter. Otherwise hiring
+		// would cease too.
 		g.votesSinceHiring++
 	}
 	g.schedule(0, s, s.client, stepPost, 0)
