@@ -123,7 +123,8 @@ const (
 	// Wiped: the node ran before and lost its disk. It may have cast votes of which it has no record, and must not cast
 	// new votes that could contradict the old ones. The node stays wiped, in all lanes, until a record that it logged
 	// after the loss is durable; if the node is killed before then, it starts as Wiped again. A node that must retain
-	// knowledge of the loss across restarts therefore logs the loss before doing anything that relies on that record.
+	// knowledge of the loss across restarts therefore logs a record of the loss before doing anything that relies on that
+	// record.
 	Wiped
 )
 

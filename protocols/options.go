@@ -40,7 +40,8 @@ type Option struct {
 	Memory bool
 	// Hops and ClientHops scale a duration with the topology. If a scenario omits the option, its value is Hops times the
 	// worst-case delay between replicas, plus ClientHops times the worst-case delay between a client and a replica. The
-	// value is never less than Default.
+	// sum is rounded up, and the value is never less than Default. A scenario with long timing multiplies the value
+	// further.
 	Hops, ClientHops int
 	// Legacy names the choice that reproduces the behaviour from before this option existed. It is set only if that
 	// choice differs from Default. New scenarios always record the option, so a stored scenario without the option is old

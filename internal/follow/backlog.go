@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// Thresholds for the size of the backlog. At stopPullingBacklogBytes, the follower stops pulling. At
-	// dropOffersBacklogBytes, it also drops the pieces that gossip delivers through Offer. Above maxBacklogBytes, it
+	// Thresholds for the size of the backlog. At backlogBytesToStopPulling, the follower stops pulling. At
+	// backlogBytesToDropOffers, it also drops the pieces that gossip delivers through Offer. Above maxBacklogBytes, it
 	// executes blocks without waiting for their background signature checks.
-	stopPullingBacklogBytes = 512 << 10
-	dropOffersBacklogBytes  = 4 << 20
-	maxBacklogBytes         = 16 << 20
+	backlogBytesToStopPulling = 512 << 10
+	backlogBytesToDropOffers  = 4 << 20
+	maxBacklogBytes           = 16 << 20
 	// maxPendingSignatures is the maximum number of signatures being verified at a time. Once it is reached, later blocks
 	// wait. The limit is needed because incoming messages are verified on the same cores.
 	maxPendingSignatures = 512

@@ -43,7 +43,7 @@ type upstream struct {
 func (f *Follower) pull() {
 	u, overdue := &f.upstream, f.isOverdue()
 	switch {
-	case u.call.isOpen(), f.stateDiscarded, f.backlog.bytes >= stopPullingBacklogBytes:
+	case u.call.isOpen(), f.stateDiscarded, f.backlog.bytes >= backlogBytesToStopPulling:
 		return
 	case f.lag.gossipWait > 0 && !overdue:
 		f.resetFailures()

@@ -28,7 +28,7 @@ func (f *Follower) pullUrgently() {
 		u.challenge = nil
 		return
 	}
-	if sources := f.cfg.Sources(); len(sources) > 0 && f.backlog.bytes < stopPullingBacklogBytes &&
+	if sources := f.cfg.Sources(); len(sources) > 0 && f.backlog.bytes < backlogBytesToStopPulling &&
 		f.env.Now() >= u.notBefore {
 		if u.notBefore > 0 { // the last PULL returned no blocks, so try the next source
 			u.sourceIndex++

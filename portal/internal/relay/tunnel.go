@@ -81,7 +81,9 @@ func dialTunnelEnd(ctx context.Context, portal, path string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	near, far := net.Pipe() // net/http lets deadlines expire on purpose, which would break a WebSocket but not a pipe
+	// Return a pipe instead of the WebSocket. To interrupt a read, net/http sets a read deadline in the past. A pipe
+	// remains usable after such a timeout, but a WebSocket does not.
+	near, far := net.Pipe()
 	go copyBothWays(ws, far)
 	return near, nil
 }

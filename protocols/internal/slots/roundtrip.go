@@ -190,7 +190,7 @@ func (b *Base) Extend(t *Timer, kind uint32, duration func() time.Duration) bool
 
 // isProbablyInFlight reports whether the messages that a peer lacks are probably still in transit, so that
 // retransmitting them would be wasteful. On a slow network this is assumed until the peer has reported the same decided
-// slot for one round trip to that peer.
+// slot for at least one round trip to that peer.
 //
 // Every replica could send missing decisions, so the replicas take turns. The replica with the next ID after the peer
 // sends first, and the following replicas send only if the peer is still behind.

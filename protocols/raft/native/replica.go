@@ -322,7 +322,8 @@ func (x *Replica) releaseInFlight(entry []byte) {
 	}
 }
 
-// applyRequest asks the replica to execute a batch of committed entries. The channel done is closed after execution.
+// applyRequest asks the replica to execute a batch of committed entries. The channel applyRequest.done is closed after
+// execution.
 type applyRequest struct {
 	logs []*raft.Log
 	done chan struct{}

@@ -19,7 +19,8 @@ import (
 // and uses the host's storage if the state is large. The lane then continues while the library copies the state into
 // the library's snapshot files. To restore a state, the lane streams it from those files while the library waits.
 
-// snapshotRequest asks the replica to serialise its state. The channel done receives an *fsmSnapshot or an error.
+// snapshotRequest asks the replica to serialise its state. The channel snapshotRequest.done receives an *fsmSnapshot or
+// an error.
 type snapshotRequest struct{ done chan any }
 
 // Tag implements protocols.Message.
