@@ -217,7 +217,7 @@ func (c *Campaign) Run(ctx context.Context) (Summary, error) {
 	}
 	workers.Wait()
 	r.summary.Wall, r.summary.Gaps = time.Since(begin), c.Space.coverageGaps(r.sentByTag)
-	if c.Space.combinesFeatures() {
+	if c.Space.supportsFeatureCombinations() {
 		r.summary.Coverage = r.tally.coverage(c.Space.entry)
 	}
 	sort.Slice(r.summary.Findings, func(i, j int) bool { return r.summary.Findings[i].Seed < r.summary.Findings[j].Seed })

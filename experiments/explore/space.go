@@ -244,7 +244,7 @@ func (sp *Space) whyUnusable(s Strategy) string {
 	if s.usesPriorities || sp.testsGossip { // priority and gossip strategies are useful even without Byzantine replicas
 		return ""
 	}
-	if s.odds != nil && !sp.combinesFeatures() {
+	if s.odds != nil && !sp.supportsFeatureCombinations() {
 		return "its invariants are stated only for " + strings.Join(timelyProtocols, ", ")
 	}
 	if s.Name == portalsStrategy && !sp.hasMarket {
@@ -286,7 +286,9 @@ func (sp *Space) whyUnusable(s Strategy) string {
 	return ""
 }
 
-func (sp *Space) combinesFeatures() bool {
+// supportsFeatureCombinations reports whether the strategies that combine features (see Strategy.odds) can be used.
+// Their invariants are stated only for a cluster that runs a single protocol with a timeliness guarantee.
+func (sp *Space) supportsFeatureCombinations() bool {
 	return sp.compose == nil && sp.isCluster() && guaranteesTimeliness(sp.entry)
 }
 

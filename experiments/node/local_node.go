@@ -20,7 +20,9 @@ type localNode struct {
 	launch               launchOptions
 	adversaryScenario    *scenario.Scenario // from the flag Adversaries; nil without the flag
 	metricsListenerScope *metricsScope      // restricts a metrics listener that binds to all interfaces; may be nil
-	natAddress           string             // the address that peers dial, if NAT forwards it to the same port
+	// natAddress is the address that peers dial. It is set only if NAT is assumed and node.yaml has no "listen" key, in
+	// which case the node listens on the port of that address.
+	natAddress string
 }
 
 func loadLocalNode(path string) (*localNode, error) {

@@ -50,10 +50,12 @@ type admittedRun struct {
 	rate   float64
 }
 
-// Find returns the peak of groups that differ in their load. At and Runs are nil if the rule admits no run.
+// Find returns the peak rate of a series, given as one group of runs per load. Peak.At and Peak.Runs are nil if the
+// rule admits no run.
 //
-// A seed that ran only at loads far from the peak gives no information about the peak. A seed therefore counts only if
-// it had its own load search, ran at the load of the best run, or reached that run's rate to within noiseTolerance.
+// Runs at loads far from the peak give no information about the peak. A seed therefore counts only if a run with that
+// seed was part of a load search, had the same load as the best run, or reached the best run's rate to within
+// noiseTolerance.
 func (rule PeakRule) Find(groups []*Group) *Peak {
 	groups = slices.SortedStableFunc(slices.Values(Usable(groups)), byLoad)
 	peak := &Peak{BySeed: map[int64]float64{}}

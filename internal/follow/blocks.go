@@ -22,8 +22,8 @@ const (
 
 // blockAssembly holds verified requests that are not applied yet.
 type blockAssembly struct {
-	// requests is the prefix of the next block that has arrived. pieces holds the same requests as they were encoded by
-	// the sender, unless needsEncoding is set.
+	// requests holds the leading requests of the next block, as far as they have arrived. pieces holds the same requests
+	// as they were encoded by the sender, unless needsEncoding is set.
 	requests      []protocols.Request
 	pieces        []storedPiece
 	needsEncoding bool

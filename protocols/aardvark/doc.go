@@ -27,8 +27,8 @@
 //     has f+1 complaints, and leaves the view once it has 2f+1. Monitors of different replicas rarely agree to the
 //     millisecond, and a replica that sent VIEW-CHANGE alone could not return to the view. A VIEW-CHANGE counts as a
 //     complaint.
-//  2. PBFT's timers alone ensure liveness. So complaints are not logged, and a restarted replica has no required
-//     throughput.
+//  2. PBFT's timers are kept, and they alone ensure liveness. So complaints are not logged, and a restarted replica has
+//     no required throughput.
 //  3. Clients send to all replicas, so that backups know when a request is pending. The heartbeat timer runs only then:
 //     an idle cluster sends nothing and sets no timer. Both proposals and decisions count as heartbeats.
 //  4. A backup forwards a request to the primary (FORWARD) half a heartbeat timeout before it blames the primary for

@@ -24,7 +24,7 @@
 //     acknowledges a header only if it holds the parents' certificates.
 //  2. Each delivered header is one slot, so that the size of a slot is bounded independently of n. The option
 //     "checkpoint" is in units of n slots.
-//  3. An anchor is committed directly by n-q+1 links, which is f+1 for n = 3f+1: such a set intersects any set of q
+//  3. An anchor is committed directly by n-q+1 links, which is f+1 for n = 3f+1: any n-q+1 headers intersect any q
 //     parents.
 //  4. Once an anchor of round R is delivered, all replicas ignore headers below round R-depth (option "depth"). If an
 //     undelivered header falls below that round, its author puts the requests into a new header; the client table drops

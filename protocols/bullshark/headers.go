@@ -124,7 +124,8 @@ func (o *Orderer) lingerIfNeeded(r *round) bool {
 
 // shouldLingerFor reports whether v is an uncertified header that contains requests and is worth waiting for. It
 // returns false if an earlier header of the same author has outlasted the linger timer and is still uncertified. A
-// correct author creates no further header with requests until the earlier header is certified (see awaitsCertificate).
+// correct author creates no further header with requests until the earlier header is certified or too old to be
+// acknowledged (see awaitsCertificate).
 func (o *Orderer) shouldLingerFor(v *vertex) bool {
 	if v == nil || len(v.Batches) == 0 || v.isCertified() {
 		return false

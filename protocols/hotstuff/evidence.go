@@ -55,7 +55,7 @@ type sentBlock struct {
 	hasher  protocols.Hasher
 	authors slots.Set
 	voters  slots.Set // correct voters only
-	hasTC   bool      // the block came with a TC of the previous view, and that TC permits its QC
+	hasTC   bool      // the block came with a TC of the previous view, and that TC permits the block's QC
 }
 
 // Limits on the observer's memory: the number of stored views, and the number of stored blocks per view.

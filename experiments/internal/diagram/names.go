@@ -49,7 +49,7 @@ func nodeIDs(name string) []protocols.NodeID {
 			return []protocols.NodeID{protocols.FirstAgent + protocols.NodeID(n)}
 		}
 	}
-	if prefix, digits, ok := strings.Cut(name, "."); ok { // one of the clients that a gateway has with the option "edge"
+	if prefix, digits, ok := strings.Cut(name, "."); ok { // "g0.1" is client 1 of gateway g0 (gateway option "edge")
 		index, ok := scenario.Node(prefix).Gateway()
 		ids := (&gateway.Options{Edge: true}).IDs(index)
 		if k, err := strconv.Atoi(digits); ok && err == nil && k >= 0 && k < len(ids) {

@@ -33,7 +33,7 @@ const (
 // Run measures a resolved scenario with an adaptive window. The callback "attempt" runs a scenario with a fixed window.
 func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scenario) (*result.Outcome, error)) (*result.Outcome, error) {
 	v, growth := cycles.Of(s), int64(1)
-	w, err := v.Cover(firstWindow(s), partsPerWindow)
+	w, err := v.Cover(minWindow(s), partsPerWindow)
 	if err != nil {
 		return nil, err
 	}
@@ -101,13 +101,13 @@ func Check(s *scenario.Scenario) error {
 	if s.Window.Precision == 0 {
 		return nil
 	}
-	_, err := cycles.Of(s).Cover(firstWindow(s), partsPerWindow)
+	_, err := cycles.Of(s).Cover(minWindow(s), partsPerWindow)
 	return err
 }
 
-// firstWindow returns the minimum window. In an open loop, the window is long enough that three standard deviations of
+// minWindow returns the minimum window. In an open loop, the window is long enough that three standard deviations of
 // its Poisson arrival count are within the requested precision.
-func firstWindow(s *scenario.Scenario) scenario.Window {
+func minWindow(s *scenario.Scenario) scenario.Window {
 	w := s.Window
 	if rate := int64(s.Workload.Rate); s.Workload.Kind == workloads.Open && rate > 0 {
 		root := 3 * million / int64(w.Precision)

@@ -26,8 +26,8 @@ const (
 	// the party uses that portal's previous response.
 	listTimeout         = 2 * time.Second
 	maxWaitForFreshList = 250 * time.Millisecond
-	// maxDisprovedEntries limits how many entries of one portal's list may be contradicted by proofs. Beyond the limit,
-	// the rest of that list is ignored. maxListEntries bounds the number of entries that are read from one portal.
+	// maxDisprovedEntries limits how many entries of one portal's list may be contradicted by proofs. At the limit, the
+	// rest of that list is ignored. maxListEntries bounds the number of entries that are read from one portal.
 	maxDisprovedEntries = 8
 	maxListEntries      = 1 << 14
 )

@@ -124,9 +124,9 @@ func closedMarkerPath(dir string, channel direct.ID) string {
 	return filepath.Join(dir, fmt.Sprintf("%x%s", channel, closedMarkerSuffix))
 }
 
-// MarkClosed writes a marker file that makes every process with a view in dir refuse the channel. It does nothing if
-// dir does not exist. Call MarkClosed before claiming the channel's payments, because a claim closes the channel
-// without a settlement period.
+// MarkClosed writes a marker file in dir. Every process that stores its [View] of the ledger in dir then refuses the
+// channel. MarkClosed does nothing if dir does not exist. Call MarkClosed before claiming the channel's payments,
+// because a claim closes the channel without a settlement period.
 func MarkClosed(dir string, channel direct.ID) error {
 	if _, err := os.Stat(closedMarkerPath(dir, channel)); err == nil {
 		return nil

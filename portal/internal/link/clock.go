@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// ClockConfig configures Clock. Fields that it shares with Config are documented there.
+// ClockConfig configures Clock. Fields that it shares with Config have the same meaning as there.
 type ClockConfig struct {
 	Cluster *node.Cluster
 	Node    *node.Node

@@ -116,7 +116,7 @@ func (p *Peers) Fetch(ctx context.Context, h market.Hash, store func([]byte) err
 }
 
 // fetchFromAny returns the first valid description that a peer delivers. It asks all peers concurrently, so that an
-// unreachable peer does not delay the result.
+// unreachable peer does not delay a description that another peer has.
 func (p *Peers) fetchFromAny(ctx context.Context, h market.Hash) (description []byte, from *url.URL) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
