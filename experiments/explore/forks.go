@@ -79,8 +79,8 @@ func (sp *Space) drawForks(f *faultDraw) {
 type forkFilter struct {
 	viewPatterns [][]byte
 	end          protocols.Time
-	// blockVoteRounds holds the protocols.Round of every vote for a block. It also identifies the certificates for blocks,
-	// because a certificate has the same Round as its votes.
+	// blockVoteRounds holds the protocols.Round of every vote for a block. It also identifies the certificates for
+	// blocks, because a certificate has the same Round as its votes.
 	blockVoteRounds map[protocols.Round]bool
 }
 

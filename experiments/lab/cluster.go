@@ -66,8 +66,8 @@ type ClusterOptions struct {
 // defaultClusterScenario is the default scenario of a cluster.
 var defaultClusterScenario = []string{"mode=" + scenario.Local, "workload.app=market"}
 
-// defaultServiceEpochCount is the default number of epochs in which the marketplace votes on services: ten minutes at the
-// default epoch length. A load that starts after the last epoch finds nothing to vote on.
+// defaultServiceEpochCount is the default number of epochs in which the marketplace votes on services: ten minutes at
+// the default epoch length. A load that starts after the last epoch finds nothing to vote on.
 const defaultServiceEpochCount = "600"
 
 // ClusterInit creates the files of a cluster.
@@ -167,8 +167,8 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	return nil
 }
 
-// warnOfWeakFaultTolerance warns if a new cluster has f = 0, which is easy to miss because too small an n is not an error.
-// It also warns if the cluster version is too old for fast failover.
+// warnOfWeakFaultTolerance warns if a new cluster has f = 0, which is easy to miss because too small an n is not an
+// error. It also warns if the cluster version is too old for fast failover.
 func (w IO) warnOfWeakFaultTolerance(s *scenario.Scenario, version int) {
 	const fastFailoverVersion = 5
 	if s.F == 0 {

@@ -92,8 +92,8 @@ func BackupVerify(w IO, o BackupOptions) error {
 	return printBackup(w, b, trustNote)
 }
 
-// trustAnchor returns the trust anchor of the cluster that the backup must belong to, and a note that tells the user which
-// keys the verification trusts.
+// trustAnchor returns the trust anchor of the cluster that the backup must belong to, and a note that tells the user
+// which keys the verification trusts.
 func (o *BackupOptions) trustAnchor(w IO) (anchor, trustNote string, err error) {
 	switch {
 	case o.Cluster != "":

@@ -125,8 +125,8 @@ func (w IO) deployIfSSH(ctx context.Context, dir string, o remote.Options) error
 	return err
 }
 
-// copyMembershipToMachines copies the current membership to the remote machines after a change. The machines need that copy only
-// after a disk loss, so a failure only prints a warning.
+// copyMembershipToMachines copies the current membership to the remote machines after a change. The machines need that
+// copy only after a disk loss, so a failure only prints a warning.
 func (w IO) copyMembershipToMachines(ctx context.Context, c *deploy.Cluster, o remote.Options) {
 	if usesSSH(&o) && slices.ContainsFunc(c.Present(), c.Elsewhere) {
 		if err := remote.ShareMembership(ctx, c.Cluster, w.completeSSHOptions(o)); err != nil {

@@ -70,8 +70,8 @@ func initFromGenesis(w IO, o ClusterOptions) error {
 	return nil
 }
 
-// overridesFromScenarioFile returns overrides that select the protocol and options of the scenario o.File, including derived
-// timeouts. With o.AdoptPortals, it also raises o.Portals to the scenario's number of portals.
+// overridesFromScenarioFile returns overrides that select the protocol and options of the scenario o.File, including
+// derived timeouts. With o.AdoptPortals, it also raises o.Portals to the scenario's number of portals.
 func (o *ClusterOptions) overridesFromScenarioFile(catalog *scenario.Catalog) ([]string, error) {
 	file := o.File
 	s, err := rejectFederation(loadScenario(catalog, file, nil))

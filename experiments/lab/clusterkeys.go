@@ -137,8 +137,8 @@ func (w IO) enableKeyRotation(ctx context.Context, c *deploy.Cluster) error {
 	return w.reconfigure(ctx, c, plan)
 }
 
-// generateNextKey generates the next key of a replica on the replica's machine, and returns the member with that key. For a
-// remote replica it also returns the new certificate.
+// generateNextKey generates the next key of a replica on the replica's machine, and returns the member with that key.
+// For a remote replica it also returns the new certificate.
 func (w IO) generateNextKey(ctx context.Context, c *deploy.Cluster, id int, o MemberOptions) (epoch.Member, []byte, error) {
 	if !c.Elsewhere(id) {
 		m, err := c.NewKey(id, time.Now())

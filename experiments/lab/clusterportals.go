@@ -16,7 +16,8 @@ import (
 
 // This file administers the portals of a cluster that was created from a scenario with gateways.mode: portal.
 
-// portalTestClusterDefaults returns the overrides that let a test cluster with portals serve repeated loads and real devices.
+// portalTestClusterDefaults returns the overrides that let a test cluster with portals serve repeated loads and real
+// devices.
 func portalTestClusterDefaults(s *scenario.Scenario) []string {
 	// Pin client_hosts to its current value, because its default depends on the topology.
 	set := []string{fmt.Sprint("client_hosts=", s.ClientHosts)}

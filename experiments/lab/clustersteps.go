@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// membershipChange divides a membership change into a sequence of reconfigurations, each small enough for the members to
-// accept.
+// membershipChange divides a membership change into a sequence of reconfigurations, each small enough for the members
+// to accept.
 type membershipChange struct {
 	*toleranceGuard
 	joiningIDs, leavingIDs []int // replicas that have yet to join or leave

@@ -120,8 +120,8 @@ func recordedMachines(s *store.Store) (list []result.Machine, unknown bool) {
 	return list, unknown
 }
 
-// mergeCalibration refuses to merge the results of different machines or calibrations, and copies a calibration that dst
-// lacks.
+// mergeCalibration refuses to merge the results of different machines or calibrations, and copies a calibration that
+// dst lacks.
 func mergeCalibration(dst, src *store.Store) error {
 	machines, _ := recordedMachines(src)
 	if other, _ := describeMachineDifference(dst, machines); other != "" && len(machines) > 0 {

@@ -135,7 +135,8 @@ func estimateWork(cells []*suite.Cell) (sum, longest float64) {
 	return sum, longest
 }
 
-// estimateTargetDuration estimates how long it takes to reproduce the given targets. It assumes that each cell runs on one core.
+// estimateTargetDuration estimates how long it takes to reproduce the given targets. It assumes that each cell runs on
+// one core.
 func (p *paperSuite) estimateTargetDuration(targets ...suite.Target) time.Duration {
 	if len(targets) == 0 {
 		return 0

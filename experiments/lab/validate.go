@@ -207,7 +207,8 @@ func (v *simulatorValidator) runAll(ctx context.Context) (*validationReport, err
 // minWindowRequests is the approximate minimum number of requests per window for a meaningful median.
 const minWindowRequests = 30
 
-// measureClusterSize runs all loads with n replicas. It measures the peak first, because the other loads are fractions of it.
+// measureClusterSize runs all loads with n replicas. It measures the peak first, because the other loads are fractions
+// of it.
 func (v *simulatorValidator) measureClusterSize(ctx context.Context, n int) ([]validationRow, error) {
 	peak, err := v.measureRow(ctx, n, "closed loop", v.o.Clients, 0)
 	if err != nil {
@@ -290,7 +291,8 @@ func (v *simulatorValidator) rowOverrides(n, clients int, rate int64) []string {
 	return append(set, v.o.Set...)
 }
 
-// realAndSimulatedScenarios builds two scenarios from the same overrides: one for real processes and one for the simulator.
+// realAndSimulatedScenarios builds two scenarios from the same overrides: one for real processes and one for the
+// simulator.
 func (v *simulatorValidator) realAndSimulatedScenarios(set []string) (real, model *scenario.Scenario, err error) {
 	if real, err = v.scenario(append(set, "mode=local", "fsync=off")); err != nil {
 		return nil, nil, err

@@ -46,8 +46,8 @@ func (m *metrics) observeDivergence(ev *protocols.Event) {
 	}
 }
 
-// installSelfTestTrigger wraps cfg.NewApplication, so that raising the alarm triggers the self-test of each application that
-// has a self-test.
+// installSelfTestTrigger wraps cfg.NewApplication, so that raising the alarm triggers the self-test of each application
+// that has a self-test.
 func (a *divergenceAlarm) installSelfTestTrigger(cfg *protocols.Config) {
 	newApplication := cfg.NewApplication
 	cfg.NewApplication = func() protocols.Application {
@@ -59,8 +59,8 @@ func (a *divergenceAlarm) installSelfTestTrigger(cfg *protocols.Config) {
 	}
 }
 
-// newJournalErrorLogger returns a function that logs the 1st, 2nd, 4th (and so on) error of a journal. Such errors do not
-// stop the replica, because the journal is needed only after the replica's binary has changed.
+// newJournalErrorLogger returns a function that logs the 1st, 2nd, 4th (and so on) error of a journal. Such errors do
+// not stop the replica, because the journal is needed only after the replica's binary has changed.
 func newJournalErrorLogger(logger *slog.Logger) func(error) {
 	var count atomic.Uint64
 	return func(err error) {

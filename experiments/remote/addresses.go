@@ -57,8 +57,8 @@ func (f *addressFacts) hasAddress(a netip.Addr) bool {
 	return isDialable(a) && (a == f.sshServerAddr || slices.Contains(f.interfaceAddrs, a))
 }
 
-// placeholderAddress returns the placeholder address of a machine known only by its SSH destination. findAddresses fills in
-// the host.
+// placeholderAddress returns the placeholder address of a machine known only by its SSH destination. findAddresses
+// fills in the host.
 func placeholderAddress() string { return ":" + strconv.Itoa(defaultBenchPort) }
 
 // findAddresses fills in the host of each machine address that lacks one. If it finds no host, it records a problem for
@@ -83,8 +83,8 @@ func findAddresses(ctx context.Context, all []*machine) {
 	}
 }
 
-// resolveSSHTarget resolves m's SSH host locally, and tests whether a proxy or port forward can be bypassed. It adds the
-// results to m.Found.network.
+// resolveSSHTarget resolves m's SSH host locally, and tests whether a proxy or port forward can be bypassed. It adds
+// the results to m.Found.network.
 func (m *machine) resolveSSHTarget(ctx context.Context) error {
 	settings, err := m.effectiveSSHConfig(ctx)
 	if err != nil {

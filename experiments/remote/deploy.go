@@ -101,8 +101,8 @@ func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, er
 	return nil, nil
 }
 
-// distributeAddresses updates the replicas' addresses on all machines. This must happen first, because a replica that has
-// moved catches up only once its peers dial the new address.
+// distributeAddresses updates the replicas' addresses on all machines. This must happen first, because a replica that
+// has moved catches up only once its peers dial the new address.
 func distributeAddresses(ctx context.Context, c *node.Cluster, all []*machine, o *Options) error {
 	if !slices.Contains(c.Files(), node.AddressesFile) {
 		return nil

@@ -122,8 +122,8 @@ func followerIdentity(c *node.Cluster, f *followerdir.Follower) string {
 	return fmt.Sprintf("%d %s %x", c.ID, f.Name, f.Certificate.PublicKey)
 }
 
-// installedFollower returns the entry of the given list that is installed on the machine. It returns nil if there is none, or
-// if that follower is revoked.
+// installedFollower returns the entry of the given list that is installed on the machine. It returns nil if there is
+// none, or if that follower is revoked.
 func (f *Found) installedFollower(c *node.Cluster, all []followerdir.Follower) *followerdir.Follower {
 	for i := range all {
 		if all[i].Valid() && f.followerIdentity == followerIdentity(c, &all[i]) {

@@ -58,8 +58,8 @@ func checkFollowerGroup(ctx context.Context, c *node.Cluster, o *Options, hosts 
 	return errors.Join(err, disconnect())
 }
 
-// relayAddressProblem returns a problem if a relay's machine cannot reach the relay's own address. The test is skipped if
-// the SSH login has already used the same host.
+// relayAddressProblem returns a problem if a relay's machine cannot reach the relay's own address. The test is skipped
+// if the SSH login has already used the same host.
 func (m *machine) relayAddressProblem(ctx context.Context, address string) []string {
 	if host, _, err := net.SplitHostPort(address); err != nil || host == hostOf(m.Destination) {
 		return nil

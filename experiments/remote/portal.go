@@ -90,8 +90,8 @@ func deployedDestination(c *node.Cluster, identity string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// destinationWithUser adds o.User to a host that does not specify a user. An invalid host is returned unchanged, so that later
-// validation still rejects it.
+// destinationWithUser adds o.User to a host that does not specify a user. An invalid host is returned unchanged, so
+// that later validation still rejects it.
 func (o *Options) destinationWithUser(host string) string {
 	if o.User == "" || checkDestination(host) != nil || strings.Contains(host, "@") {
 		return host

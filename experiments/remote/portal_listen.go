@@ -4,8 +4,8 @@ package remote
 
 import "net"
 
-// portalReachabilityNote explains why other machines might be unable to reach a portal, or returns "". The parameter env is the
-// content of the portal's flags file.
+// portalReachabilityNote explains why other machines might be unable to reach a portal, or returns "". The parameter
+// env is the content of the portal's flags file.
 func portalReachabilityNote(env string) string {
 	address := flagValue(splitFlags(env), "--listen")
 	host, _, _ := net.SplitHostPort(address) // the preflight check has already validated the address

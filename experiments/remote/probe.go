@@ -60,8 +60,8 @@ func (b *Bench) WithProbes(ctx context.Context, use func([]survey.Machine) error
 	return use(machines)
 }
 
-// localBootIdentity returns the value of Found.bootIdentity for the local machine. On systems other than Linux, the value
-// matches no machine.
+// localBootIdentity returns the value of Found.bootIdentity for the local machine. On systems other than Linux, the
+// value matches no machine.
 func localBootIdentity() string {
 	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	network, _ := os.Readlink("/proc/self/ns/net")

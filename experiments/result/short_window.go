@@ -20,8 +20,8 @@ const (
 	// littlesLawTolerancePercent bounds the difference between throughput × latency and the number of outstanding
 	// requests in a closed loop.
 	littlesLawTolerancePercent = 25
-	// Throughput counts as even if the window has at least minAnswersForEvenThroughput answers, and the goodput of each time slice is
-	// within maxSliceDeviationPercent percent of the mean.
+	// Throughput counts as even if the window has at least minAnswersForEvenThroughput answers, and the goodput of each
+	// time slice is within maxSliceDeviationPercent percent of the mean.
 	minAnswersForEvenThroughput, maxSliceDeviationPercent = 100, 20
 )
 

@@ -79,8 +79,8 @@ func (s *Scenario) checkSiteNumbers(sites []int, seen map[int]bool, path string)
 	return nil
 }
 
-// checkLedgerOverrides rejects overrides that refer to files, because a run records only the files that top-level keys refer
-// to.
+// checkLedgerOverrides rejects overrides that refer to files, because a run records only the files that top-level keys
+// refer to.
 func (s *Scenario) checkLedgerOverrides(o *FederatedLedger, path string) error {
 	if isFileName("topology", o.Topology) {
 		return s.doc.Errorf(path+".topology", "only the top-level topology can be a file; see edgebft list topologies")

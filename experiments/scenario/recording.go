@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// A recorded load that lasts at least minTraceLengthForIdleWarning gets a warning if it is mostly idle (below one request per
-// second).
+// A recorded load that lasts at least minTraceLengthForIdleWarning gets a warning if it is mostly idle (below one
+// request per second).
 const minTraceLengthForIdleWarning = time.Hour
 
 // TraceTooLong returns a warning if a run replays a long and mostly idle recording, or "".

@@ -25,8 +25,8 @@ type Group struct {
 	Records  []*store.Record
 
 	configKey string // the model version and the scenario, without its seed
-	// sharedRadioCount is the number of radios that the devices share, or 0 if they share none. It is the same at every load
-	// of a curve.
+	// sharedRadioCount is the number of radios that the devices share, or 0 if they share none. It is the same at every
+	// load of a curve.
 	sharedRadioCount int
 }
 
@@ -123,8 +123,8 @@ func isClientSearch(axes []scenario.Axis) bool {
 	})
 }
 
-// configKeyWithoutSeed returns the run name and the recorded scenario of a cell, without the seed. Repetitions give the same
-// text if the same program version wrote them.
+// configKeyWithoutSeed returns the run name and the recorded scenario of a cell, without the seed. Repetitions give the
+// same text if the same program version wrote them.
 func configKeyWithoutSeed(m *store.Manifest) (string, error) {
 	var keys map[string]json.RawMessage
 	if err := json.Unmarshal(m.Scenario, &keys); err != nil {

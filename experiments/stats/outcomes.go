@@ -9,8 +9,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/display"
 )
 
-// outcomeRateText formats the rate of useful work (such as auctions settled) at a row's peak. It returns "" if the workload
-// defines no such work.
+// outcomeRateText formats the rate of useful work (such as auctions settled) at a row's peak. It returns "" if the
+// workload defines no such work.
 func (s *Score) outcomeRateText() string {
 	switch {
 	case !s.isMarketplace || s.peak.medianGroup.OutcomeName() == "":

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// placeholderClientCount is the placeholder for "clients: auto" in the scenario from which a search's id is computed. It is
-// large enough for any value of client_hosts.
+// placeholderClientCount is the placeholder for "clients: auto" in the scenario from which a search's id is computed.
+// It is large enough for any value of client_hosts.
 const placeholderClientCount = 4096
 
 // SearchesClients reports whether the cell is a search over the clients of a closed loop. Other searches vary the rate.

@@ -385,8 +385,8 @@ func FromDocument(doc *strict.Document, profileName string) (*Suite, error) {
 	return s, s.check()
 }
 
-// applyProfileOverride applies one override of a profile. Axis names contain dots, so everything after "matrix." is a single
-// key.
+// applyProfileOverride applies one override of a profile. Axis names contain dots, so everything after "matrix." is a
+// single key.
 func applyProfileOverride(doc *strict.Document, kv strict.Pair) error {
 	top, rest, _ := strings.Cut(kv.Key, ".")
 	if top != "matrix" || rest == "" {

@@ -59,8 +59,8 @@ func (a *auction) biddingEnd() uint64 {
 
 func (a *auction) bidders() []uint64 { return slices.Sorted(maps.Keys(a.bids)) }
 
-// rankedBidders returns the bidders that have revealed and can still win, highest amount first. A tie goes to the bidder with
-// the smaller hash of auction ID and account.
+// rankedBidders returns the bidders that have revealed and can still win, highest amount first. A tie goes to the
+// bidder with the smaller hash of auction ID and account.
 func (a *auction) rankedBidders() []uint64 {
 	var list []uint64
 	for _, acct := range a.bidders() {

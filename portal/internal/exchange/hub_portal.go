@@ -27,9 +27,9 @@ var errSiteNotRegistered = errors.New("the hub has not opened chain")
 type hubPortal struct {
 	baseURL *url.URL
 	client  http.Client
-	// confirmedHubChainID is the hub's chain ID, stored after each successful request to this portal. A successful request
-	// shows that the hub has registered this site. Even a lookup of another site shows this, because the lookup first
-	// asks the hub about this site.
+	// confirmedHubChainID is the hub's chain ID, stored after each successful request to this portal. A successful
+	// request shows that the hub has registered this site. Even a lookup of another site shows this, because the lookup
+	// first asks the hub about this site.
 	confirmedHubChainID atomic.Uint32
 }
 
