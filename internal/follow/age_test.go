@@ -40,6 +40,19 @@ func TestAgeBoundAdvancesFarBehindTheLedger(t *testing.T) {
 	}
 }
 
+func TestFullAgeBoundKeepsTheOldestGuaranteesAndTheNewest(t *testing.T) {
+	var b ageBound
+	var want []ageGuarantee
+	for i := range uint64(maxPendingGuarantees) {
+		want = append(want, ageGuarantee{protocols.Time(i), i})
+		b.add(want[i])
+	}
+	require.Equal(t, want, b.pending)
+	newest := ageGuarantee{maxPendingGuarantees, maxPendingGuarantees}
+	b.add(newest)
+	require.Equal(t, append(want[:maxPendingGuarantees-1], newest), b.pending)
+}
+
 // addProvingLeaf adds a relay, and a leaf that requests proofs of age from that relay. No replica answers the relay.
 func (w *world) addProvingLeaf() (leaf, relay *testNode) {
 	relay = w.addRelay()

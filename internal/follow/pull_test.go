@@ -142,6 +142,21 @@ func TestPatientFollowerPullsOnlyWhatGossipMissed(t *testing.T) {
 	require.Equal(t, []uint64{9, 2}, []uint64{n.Status().Offered, n.Status().Pulled})
 }
 
+func TestUrgentPullIsSentOnlyIfTheProofNeedsMissingRequests(t *testing.T) {
+	for position, pulls := range map[uint64]int{testBlockLength: 0, testBlockLength + 1: 1} {
+		w := newWorld(t)
+		source := w.addRelay()
+		n := w.addLeaf(w.addRelay())
+		n.cfg.Sources = func() protocols.Group { return protocols.Group{source.id} }
+		n.SetPatience(2 * time.Second)
+		w.publish(1, 8, n)
+		n.host.Sends = nil
+		n.urgentPull.challenge = &challenge{createdAt: w.now, urgent: true, bestProofPosition: position}
+		n.pullUrgently()
+		require.Len(t, n.host.Sends, pulls, "proof for position %d", position)
+	}
+}
+
 func TestFallbackIsUsedOnlyWhilePreferredPeersAreBehind(t *testing.T) {
 	w := newWorld(t)
 	agent, relay := w.addRelay(), w.addRelay()

@@ -75,8 +75,10 @@ func TestSourceIsSilentWithoutRelays(t *testing.T) {
 	w.relays = 0
 	w.runTo(0, 1)
 	w.sentMessages = nil
+	clear(w.rosters)
 	w.runTo(3, 0)
 	require.Empty(t, w.sentMessages)
+	require.Empty(t, w.rosters, "a poll that finds no new epoch reports no roster")
 }
 
 func TestRelayWithWrongClockStaysOutOfRoster(t *testing.T) {

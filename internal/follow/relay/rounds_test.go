@@ -83,6 +83,16 @@ func TestRoundDoesNotGrowForTheBurstsOfABusyLedger(t *testing.T) {
 	}
 }
 
+func TestLedgerIsBusyOnceTheAverageRoundReachesTheThreshold(t *testing.T) {
+	var d linkMeasurements
+	for i := range d.blockBytes {
+		d.blockBytes[i] = busyRoundBytes
+	}
+	require.True(t, d.isLedgerBusy())
+	d.blockBytes[0]--
+	require.False(t, d.isLedgerBusy())
+}
+
 func TestFalseClaimsCannotInflateRounds(t *testing.T) {
 	for _, tc := range []struct {
 		faulty      protocols.Group
