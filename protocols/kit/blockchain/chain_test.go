@@ -368,6 +368,18 @@ func TestChainedTimeoutShowsCertifiedBlocksToTheNextLeader(t *testing.T) {
 	require.Equal(t, certificateBy(acceptKind, block, 0, 1, 2), f.host.Sends[0].Message)
 }
 
+func TestEnterForwardsTheCertificateOnlyToALeaderThatIsBehind(t *testing.T) {
+	const leader = 2 // of view 3
+	for highestView, forwarded := range map[uint64]int{2: 1, 3: 0} {
+		f := newFixture(t)
+		for _, view := range []uint64{highestView, 1} { // the late vote must not lower the leader's recorded view
+			f.deliver(leader, NewVote(authOf(leader), abandonKind, Ref{View: view}))
+		}
+		f.jumpTo(3)
+		require.Len(t, scripted.Sent[*certificate](f.host), forwarded, "the leader has voted in view %d", highestView)
+	}
+}
+
 func TestEveryViewIsReported(t *testing.T) {
 	f := newFixture(t)
 	f.rule = func(c *Chain) { c.Enter(7) }
