@@ -89,8 +89,8 @@ func (p *jsonOutputAnalysis) walk(pkg string, node ast.Node) bool {
 		}
 	case *ast.SelectorExpr:
 		switch name := types.ExprString(n); {
-		case name == "c.io":
-		case name == "w.Out", strings.HasSuffix(name, "c.out"), strings.HasSuffix(name, "c.line"):
+		case name == "c.labIO":
+		case name == "w.Out", strings.HasSuffix(name, "c.out"), strings.HasSuffix(name, "c.printLine"):
 			p.textPrintPositions = append(p.textPrintPositions, p.files.Position(n.Pos()).String())
 		case strings.HasPrefix(name, "lab."):
 			p.followCall("lab", n.Sel.Name, n)
@@ -174,7 +174,7 @@ func TestEveryCommandHandlesJSON(t *testing.T) {
 			}
 			p.seen, p.printsJSON, p.textPrintPositions = map[*ast.FuncDecl]bool{}, false, nil
 			if p.walk("cli", p.commandSource(cmd)); !p.printsJSON || len(p.textPrintPositions) > 0 {
-				t.Errorf("%s --json: prints JSON: %t; prints text at %v; use common.result", cmd.CommandPath(), p.printsJSON,
+				t.Errorf("%s --json: prints JSON: %t; prints text at %v; use common.printResult", cmd.CommandPath(), p.printsJSON,
 					p.textPrintPositions)
 			}
 		}
