@@ -243,12 +243,16 @@ func TestTunnelsAreLimitedPerAddress(t *testing.T) {
 	})
 }
 
+// liveHeapBytes returns the size of the reachable objects. A collection also keeps everything that other goroutines
+// allocate while it runs, so those bytes are subtracted. Under the race detector, which makes a sync.Pool drop buffers
+// at random, they exceed a megabyte during a transfer.
 func liveHeapBytes() int64 {
-	var m runtime.MemStats
+	var before, after runtime.MemStats
 	runtime.GC()
+	runtime.ReadMemStats(&before)
 	runtime.GC() // a second collection empties the sync.Pools
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
+	runtime.ReadMemStats(&after)
+	return int64(after.HeapAlloc) - int64(after.TotalAlloc-before.TotalAlloc)
 }
 
 // The test is not parallel, because it measures the heap of the process: device, portal and payer.
