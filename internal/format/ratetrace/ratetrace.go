@@ -157,7 +157,8 @@ func findRateColumn(data []byte, direction string) (name string, decimals int) {
 func parseTable(file string, data []byte, direction string) (steps []Step, _ error) {
 	timeName, timeDecimals := findColumn(data, "time timestamp at t elapsed", timeUnits)
 	rateName, rateDecimals := findRateColumn(data, direction)
-	if timeName == "" || rateName == "" {
+	// Each name is searched separately, so one of them may come from a title line.
+	if timeName == "" || rateName == "" || len(csvtable.FindColumns(data, timeName, rateName)) < 2 {
 		return nil, fmt.Errorf("%s: not a rate trace; give a Mahimahi trace, or a table whose header names the time and "+
 			"the rate with their units: time_s or time_ms, and rate_mbit, rate_kbit or %s_mbit", file, direction)
 	}

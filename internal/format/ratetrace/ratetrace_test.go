@@ -33,6 +33,8 @@ func TestParseNamesTheCause(t *testing.T) {
 		"1.5\n2.5\n":                        "Mahimahi",
 		"rate_mbit\n1\n2\n":                 "not a rate trace",
 		"time_s,Rate (MBps)\n0,1\n":         "in bytes per second",
+		"Mbps\ntime_s,speed\n0,1\n":         "not a rate trace",
+		"s\nBits per second":                "not a rate trace",
 		"time,rate\n0,1\n":                  "with their units",
 		"time_s,down_mbit\n0,1\n":           "up_mbit",
 		"time_s,rate_mbit\n":                "at least 1kbit/s",
