@@ -180,6 +180,9 @@ func (x *Executor) executeExtension(b []byte, blockSize uint64, want protocols.D
 		if !ok {
 			return errors.New("snapshot: the requests after the state are malformed")
 		}
+		if _, _, done := x.clients.Executed(r.Key()); done {
+			return errors.New("snapshot: a request after the state has already been executed")
+		}
 		x.ignoreReconfig, b = b[0] == 1, rest
 		x.execute(&r, nil)
 		x.Release(x.executedCount)

@@ -124,6 +124,8 @@ func TestLegacyClusterPreparesNoState(t *testing.T) {
 func FuzzHandoverExtension(f *testing.F) {
 	f.Add([]byte{})
 	f.Add(append(appendRequest([]byte{0}, request(0, 1)), 0, 0, 0, 0, 0, 0, 0, 3))
+	newer := appendRequest([]byte{0}, request(0, 2)) // then a request that is older than the client's reply window
+	f.Add(append(appendRequest(append(newer, 0), request(0, 1)), 0, 0, 0, 0, 0, 0, 0, 3))
 	f.Fuzz(func(t *testing.T, extension []byte) {
 		x := executorAfter(newDiskEnv(t), nil)
 		base, err := x.Snapshot()
