@@ -246,7 +246,8 @@
 //     the round-trip time of its probes. It is capped at eight times client_timeout_max, which itself grows with that
 //     round-trip time (probe.Bound). In a fast instance, each latency sample is capped at the time that the round trip
 //     and the requests served meanwhile account for, so a slow replica cannot inflate the timeout
-//     (Client.plausibleLatency). Before retransmitting a request, the client sends PROBE (package probe), which every
+//     (Client.plausibleLatency). In a Backup, a request that the inner client has retransmitted gives no sample of the
+//     inner protocol's latency. Before retransmitting a request, the client sends PROBE (package probe), which every
 //     replica answers. The client doubles its timeout instead of retransmitting if the instance serves requests in
 //     order, if its previous transmission is still queued, or (for a while) if fewer than f+1 replicas answer. Outside
 //     a Backup, all replicas except the ordering replica must report progress, so a crash is detected as early as

@@ -22,6 +22,7 @@ type caller struct {
 	env           protocols.Env // the inner client's environment
 	lastInnerID   uint64        // id of the last inner operation, which is also its timestamp
 	invokedAt     protocols.Time
+	innerLatency  time.Duration // latency of the last operation that was not retransmitted
 }
 
 func newCaller(c *abstract.Client, inner *protocols.Entry) *caller {
@@ -68,9 +69,14 @@ func (b *caller) invoke() {
 	}
 }
 
-func (b *caller) onInnerComplete(protocols.Completion) {
+func (b *caller) onInnerComplete(done protocols.Completion) {
 	b.inFlight = false
-	b.client.NoteInnerLatency(b.client.Env().Now().Sub(b.invokedAt))
+	// The latency of a retransmitted request includes a timeout, so it is no sample (Karn's rule). Otherwise a primary
+	// that orders only retransmitted requests could inflate the timeouts of the next fast instance.
+	if done.Retransmissions == 0 {
+		b.innerLatency = b.client.Env().Now().Sub(b.invokedAt)
+	}
+	b.client.NoteInnerLatency(b.innerLatency)
 	if b.requestQueued {
 		b.Call(b.request, true)
 	} else if len(b.pendingOps) > 0 {

@@ -63,6 +63,19 @@ func TestConcentratorDoesNotAddUpTheWaitsOfFullBatches(t *testing.T) {
 	require.Equal(t, OK, out.Verdict, out.String())
 }
 
+// A Backup's primary that orders only retransmitted requests must not inflate the timeout of the next Quorum instance,
+// which the same replica then blocks. In this schedule, three such timeouts would exceed the liveness bound of 30 s.
+func TestIgnoredRequestsInABackupDoNotDelayTheNextAbort(t *testing.T) {
+	sp, err := NewSpace(simCatalog(), "quorum", portalsStrategy)
+	require.NoError(t, err)
+	s := sp.Draw(390176759).Scenario
+	require.Equal(t, "censor-clients", s.Adversaries[0].Attack)
+	require.Equal(t, []scenario.Node{replicaNode(0)}, s.Adversaries[0].Nodes)
+	out, err := sp.Run(NewSimulator(sp.catalog), s)
+	require.NoError(t, err)
+	require.Equal(t, OK, out.Verdict, out.String())
+}
+
 // RBFT must serve requests that its first two master primaries both censor. The second primary does not look idle,
 // because it keeps ordering the clock ticks of another portal.
 func TestSecondMasterCannotIgnoreInheritedRequests(t *testing.T) {
