@@ -103,8 +103,13 @@ func Header(data []byte, names ...string) (header []string) {
 	return header
 }
 
-// Spelling returns the name of a column as it is written in the file. The table must have the column.
-func (r *Reader) Spelling(column int) string { return r.headerNames[r.columnPositions[column]] }
+// Spelling returns the name of a column as it is written in the file, or "" if the table lacks the column.
+func (r *Reader) Spelling(column int) string {
+	if at := r.columnPositions[column]; at >= 0 {
+		return r.headerNames[at]
+	}
+	return ""
+}
 
 // normalizeName returns a column name in lower case with underscores between its words: "RTT (ms)" is rtt_ms.
 func normalizeName(s string) string {

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/edgebft/edgebft/internal/format/csvtable"
@@ -53,7 +54,7 @@ func Parse(file string, data []byte, direction string) ([]Step, error) {
 	var steps []Step
 	var err error
 	r, oneColumn := csvtable.NewListReader(file, data, nil, csvtable.Column{Name: "time_ms", Number: true})
-	if rates, _ := findRateColumn(data, direction); oneColumn && rates == "" {
+	if _, rateColumn := findColumns(data, direction); oneColumn && rateColumn.name == "" {
 		steps, err = parseMahimahi(r)
 	} else {
 		steps, err = parseTable(file, data, direction)
@@ -128,42 +129,57 @@ var (
 	rateUnits = []unit{{"mbit mbit/s mbps", 6}, {"kbit kbit/s kbps", 3}, {"bit/s bps bits_per_second", 0}}
 )
 
-// findColumn returns the first column whose name is one of the words followed by a unit, or a unit alone.
-func findColumn(data []byte, words string, units []unit) (name string, decimals int) {
-	var names []string
-	scale := map[string]int{}
+// column is a possible name of a column, with the decimals of its unit.
+type column struct {
+	name     string
+	decimals int
+}
+
+// possibleColumns lists each of the words followed by a unit, and then each unit alone.
+func possibleColumns(words string, units []unit) (columns []column) {
 	for _, word := range append(strings.Fields(words), "") {
 		for _, u := range units {
 			for _, suffix := range strings.Fields(u.names) {
-				name := strings.TrimPrefix(word+"_"+suffix, "_")
-				names, scale[name] = append(names, name), u.decimals
+				columns = append(columns, column{strings.TrimPrefix(word+"_"+suffix, "_"), u.decimals})
 			}
 		}
 	}
-	if found := csvtable.FindColumns(data, names...); len(found) > 0 {
-		return found[0], scale[found[0]]
-	}
-	return "", 0
+	return columns
 }
 
-func findRateColumn(data []byte, direction string) (name string, decimals int) {
+// findColumns returns the time and rate columns of a table. A missing column has an empty name. Both come from the same
+// line, so that a title such as "Rate (Mbps)" is not mistaken for the header.
+func findColumns(data []byte, direction string) (time, rate column) {
 	words := "up uplink upload ul"
 	if direction == "down" {
 		words = "down downlink download dl"
 	}
-	return findColumn(data, words+" rate throughput bandwidth bitrate capacity", rateUnits)
+	times := possibleColumns("time timestamp at t elapsed", timeUnits)
+	rates := possibleColumns(words+" rate throughput bandwidth bitrate capacity", rateUnits)
+	var names []string
+	for _, c := range slices.Concat(times, rates) {
+		names = append(names, c.name)
+	}
+	found := csvtable.FindColumns(data, names...)
+	first := func(columns []column) column {
+		for _, c := range columns {
+			if slices.Contains(found, c.name) {
+				return c
+			}
+		}
+		return column{}
+	}
+	return first(times), first(rates)
 }
 
 func parseTable(file string, data []byte, direction string) (steps []Step, _ error) {
-	timeName, timeDecimals := findColumn(data, "time timestamp at t elapsed", timeUnits)
-	rateName, rateDecimals := findRateColumn(data, direction)
-	// Each name is searched separately, so one of them may come from a title line.
-	if timeName == "" || rateName == "" || len(csvtable.FindColumns(data, timeName, rateName)) < 2 {
+	timeColumn, rateColumn := findColumns(data, direction)
+	if timeColumn.name == "" || rateColumn.name == "" {
 		return nil, fmt.Errorf("%s: not a rate trace; give a Mahimahi trace, or a table whose header names the time and "+
 			"the rate with their units: time_s or time_ms, and rate_mbit, rate_kbit or %s_mbit", file, direction)
 	}
 	r, err := csvtable.NewReader(file, data,
-		csvtable.Column{Name: timeName, Number: true}, csvtable.Column{Name: rateName, Number: true})
+		csvtable.Column{Name: timeColumn.name, Number: true}, csvtable.Column{Name: rateColumn.name, Number: true})
 	if err != nil {
 		return nil, err
 	}
@@ -178,8 +194,8 @@ func parseTable(file string, data []byte, direction string) (steps []Step, _ err
 		millibits %= 8000
 	}
 	for r.Next() {
-		at, hasTime := r.Number(0, timeDecimals, 1e14)
-		next, hasRate := r.Number(1, rateDecimals, MaxRate)
+		at, hasTime := r.Number(0, timeColumn.decimals, 1e14)
+		next, hasRate := r.Number(1, rateColumn.decimals, MaxRate)
 		switch {
 		case !hasTime:
 			r.Failf(0, "is missing")

@@ -13,6 +13,7 @@ var traces = map[string][]Step{
 	"0\r\n1\r\n1\r\n\r\n5":    {{1, 3000}, {3, 0}, {1, 3000}},
 	"time_s,rate_mbit\n0,8\n": {{1000, 1e6}},
 	"\ufeffTime (s);Throughput (Mbps)\n10;0,8\n10,5;0\n12;8\n": {{500, 50_000}, {1500, 0}, {1500, 1_500_000}},
+	"Throughput (Mbps)\ntime_s,rate_mbit\n0,8\n":               {{1000, 1e6}},
 	"time_ms,down_kbit,up_kbit\n0,99,12\n1,99,12\n":            {{1, 1}, {1, 2}},
 	"seconds,bits_per_second\n1750000000,8e3\n1750000002,4e3":  {{2000, 2000}, {2000, 1000}},
 }
@@ -34,7 +35,7 @@ func TestParseNamesTheCause(t *testing.T) {
 		"rate_mbit\n1\n2\n":                 "not a rate trace",
 		"time_s,Rate (MBps)\n0,1\n":         "in bytes per second",
 		"Mbps\ntime_s,speed\n0,1\n":         "not a rate trace",
-		"s\nBits per second":                "not a rate trace",
+		"s\nBits per second":                "a number is needed",
 		"time,rate\n0,1\n":                  "with their units",
 		"time_s,down_mbit\n0,1\n":           "up_mbit",
 		"time_s,rate_mbit\n":                "at least 1kbit/s",
