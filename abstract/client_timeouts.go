@@ -130,9 +130,11 @@ func (c *Client) expectedLatency() time.Duration {
 }
 
 // NoteInnerLatency records how long the inner protocol took to order a request, even one that was too late for its
-// instance.
+// instance. A negative d reports an ordered request whose latency is unknown.
 func (c *Client) NoteInnerLatency(d time.Duration) {
-	c.latencies.backupLatencies = [2]time.Duration{c.latencies.backupLatencies[1], d}
+	if d >= 0 {
+		c.latencies.backupLatencies = [2]time.Duration{c.latencies.backupLatencies[1], d}
+	}
 	if c.pending.request != nil && c.kindIndex() == c.backupKindIndex && !c.backupsHaveQuota && !c.timers.probing &&
 		!c.attempt.panicked && len(c.attempt.standBySenders) <= c.cfg.F {
 		c.startProbing() // the request has been ordered, so a missing RESP now indicates a problem
@@ -148,8 +150,8 @@ func (c *Client) recordLatency(position uint64) {
 	l.roundTrip, l.lastRoundTrip = min(l.roundTrip, latency), min(l.lastRoundTrip, latency)
 	if c.kinds[kind].Final {
 		// In a Backup, the client's wait for admission is alternately long and short, so the estimate rises immediately
-		// and falls slowly. The time spent in earlier instances counts only if the request was never retransmitted.
-		// Otherwise each timeout would lengthen the next.
+		// and falls slowly. The time spent in earlier instances counts only if the request was never retransmitted,
+		// other than by the inner client. Otherwise each timeout would lengthen the next.
 		if c.pending.retransmissions == 0 {
 			latency = now.Sub(c.pending.invokedAt)
 		}

@@ -41,6 +41,8 @@ func TestExpectedLatencyIgnoresOneSlowBackupRequestAndIsCapped(t *testing.T) {
 	c.NoteInnerLatency(time.Second)
 	c.NoteInnerLatency(time.Hour)
 	require.Equal(t, time.Second, c.expectedLatency())
+	c.NoteInnerLatency(-1)
+	require.Equal(t, time.Second, c.expectedLatency(), "an unknown latency changes nothing")
 	c.NoteInnerLatency(time.Hour)
 	require.Greater(t, c.expectedLatency(), time.Second)
 	require.Less(t, c.expectedLatency(), maxTimeoutFactor*c.maxTimeout)

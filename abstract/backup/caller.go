@@ -22,7 +22,6 @@ type caller struct {
 	env           protocols.Env // the inner client's environment
 	lastInnerID   uint64        // id of the last inner operation, which is also its timestamp
 	invokedAt     protocols.Time
-	innerLatency  time.Duration // latency of the last operation that was not retransmitted
 }
 
 func newCaller(c *abstract.Client, inner *protocols.Entry) *caller {
@@ -71,12 +70,13 @@ func (b *caller) invoke() {
 
 func (b *caller) onInnerComplete(done protocols.Completion) {
 	b.inFlight = false
-	// The latency of a retransmitted request includes a timeout, so it is no sample (Karn's rule). Otherwise a primary
+	// The latency of a retransmitted request may include a timeout, so it is not used (Karn's rule). Otherwise a primary
 	// that orders only retransmitted requests could inflate the timeouts of the next fast instance.
+	latency := time.Duration(-1)
 	if done.Retransmissions == 0 {
-		b.innerLatency = b.client.Env().Now().Sub(b.invokedAt)
+		latency = b.client.Env().Now().Sub(b.invokedAt)
 	}
-	b.client.NoteInnerLatency(b.innerLatency)
+	b.client.NoteInnerLatency(latency)
 	if b.requestQueued {
 		b.Call(b.request, true)
 	} else if len(b.pendingOps) > 0 {
