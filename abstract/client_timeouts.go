@@ -129,10 +129,16 @@ func (c *Client) expectedLatency() time.Duration {
 	return min(estimate, maxTimeoutFactor*c.timeoutCap()/latencyMargin)
 }
 
-// NoteInnerLatency records how long the inner protocol took to order a request, even one that was too late for its
-// instance. A negative d reports an ordered request whose latency is unknown.
-func (c *Client) NoteInnerLatency(d time.Duration) {
-	if d >= 0 {
+// NoteInnerLatency is NoteInnerCompletion for a request that was not retransmitted.
+func (c *Client) NoteInnerLatency(d time.Duration) { c.NoteInnerCompletion(d, false) }
+
+// NoteInnerCompletion records how long the inner protocol took to order a request, even one that was too late for its
+// instance. The argument retransmitted says whether the inner client sent the request more than once.
+func (c *Client) NoteInnerCompletion(d time.Duration, retransmitted bool) {
+	// The latency of a retransmitted request may be mostly a timeout (Karn's rule). If it counted, a primary that orders
+	// only retransmitted requests could inflate the timeouts of the next fast instance. It does count on a slow network,
+	// where requests are retransmitted until the timeouts have adapted.
+	if !retransmitted || c.timeoutCap() > c.maxTimeout {
 		c.latencies.backupLatencies = [2]time.Duration{c.latencies.backupLatencies[1], d}
 	}
 	if c.pending.request != nil && c.kindIndex() == c.backupKindIndex && !c.backupsHaveQuota && !c.timers.probing &&

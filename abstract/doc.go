@@ -246,13 +246,13 @@
 //     the round-trip time of its probes. It is capped at eight times client_timeout_max, which itself grows with that
 //     round-trip time (probe.Bound). In a fast instance, each latency sample is capped at the time that the round trip
 //     and the requests served meanwhile account for, so a slow replica cannot inflate the timeout
-//     (Client.plausibleLatency). In a Backup, a request that the inner client has retransmitted gives no sample of the
-//     inner protocol's latency. Before retransmitting a request, the client sends PROBE (package probe), which every
-//     replica answers. The client doubles its timeout instead of retransmitting if the instance serves requests in
-//     order, if its previous transmission is still queued, or (for a while) if fewer than f+1 replicas answer. Outside
-//     a Backup, all replicas except the ordering replica must report progress, so a crash is detected as early as
-//     without probes. A correct replica stops reporting progress when later requests overtake the probed request. This
-//     only delays PANICs, and by a bounded time.
+//     (Client.plausibleLatency). The inner protocol's latency excludes requests that the inner client has
+//     retransmitted, unless the network is so slow that client_timeout_max has grown. Before retransmitting a request,
+//     the client sends PROBE (package probe), which every replica answers. The client doubles its timeout instead of
+//     retransmitting if the instance serves requests in order, if its previous transmission is still queued, or (for a
+//     while) if fewer than f+1 replicas answer. Outside a Backup, all replicas except the ordering replica must report
+//     progress, so a crash is detected as early as without probes. A correct replica stops reporting progress when
+//     later requests overtake the probed request. This only delays PANICs, and by a bounded time.
 //  20. A request names its instance, so requests in flight during a switch become stale. Clients of earlier instances
 //     therefore wait in an admission queue, and replicas send them HERE in groups, oldest first. In a Backup, the group
 //     size is the quota, up to 1,024. In other instances, it starts small and doubles with each stable checkpoint. A

@@ -70,13 +70,7 @@ func (b *caller) invoke() {
 
 func (b *caller) onInnerComplete(done protocols.Completion) {
 	b.inFlight = false
-	// The latency of a retransmitted request may include a timeout, so it is not used (Karn's rule). Otherwise a primary
-	// that orders only retransmitted requests could inflate the timeouts of the next fast instance.
-	latency := time.Duration(-1)
-	if done.Retransmissions == 0 {
-		latency = b.client.Env().Now().Sub(b.invokedAt)
-	}
-	b.client.NoteInnerLatency(latency)
+	b.client.NoteInnerCompletion(b.client.Env().Now().Sub(b.invokedAt), done.Retransmissions > 0)
 	if b.requestQueued {
 		b.Call(b.request, true)
 	} else if len(b.pendingOps) > 0 {
