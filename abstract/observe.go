@@ -108,8 +108,19 @@ type historyChecker struct {
 	stateDigests          map[uint64]protocols.Digest
 	statePositions        []uint64
 	violations            []protocols.Violation
-	// uncheckedCommits counts the commits whose history could not be reconstructed from any replica.
+	// uncheckedCommits counts the commits whose history could not be reconstructed from any replica so far. Up to
+	// maxPostponedCommits of them are in postponedCommits, and are checked when a later commit reveals their history.
 	uncheckedCommits int
+	postponedCommits []observedCommit
+}
+
+const maxPostponedCommits = 64
+
+// observedCommit is a client's acceptance of a request with a history of the given length.
+type observedCommit struct {
+	at      protocols.Time
+	request requestID
+	length  uint64
 }
 
 var _ protocols.SendObserver = (*historyChecker)(nil)
@@ -284,21 +295,26 @@ func (o *historyChecker) onInstanceStarted(at protocols.Time, node protocols.Nod
 // include the client's request.
 func (o *historyChecker) onCommitted(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	instance, length := ev.View, ev.Index
+	commit := observedCommit{at, requestID{node, ev.Timestamp, truncateDigest(ev.Digest)}, length}
 	if length > o.len() && !o.extendCommitted(instance, length) {
-		o.uncheckedCommits++
+		// This happens if the replicas that have replied skipped part of the history by a state transfer.
+		if o.uncheckedCommits++; len(o.postponedCommits) < maxPostponedCommits {
+			o.postponedCommits = append(o.postponedCommits, commit)
+		}
 		return
 	}
 	for p := length; p > o.prunedLength && o.entryAt(p).instance > instance; p-- {
 		o.entryAt(p).instance = instance
 	}
-	own, in := requestID{node, ev.Timestamp, truncateDigest(ev.Digest)}, o.prunedLength > 0
-	in = in || o.invokedInEarlierEpoch[own]
-	for p := length; p > o.prunedLength && !in; p-- {
-		in = o.entryAt(p).matches(own)
-	}
-	if !in {
-		o.reportViolation(CommitOrder, at, node, "accepts a result for request %v with a history of %d requests, which does not contain that request", own, length)
-	}
+	o.checkContains(commit)
+	o.postponedCommits = slices.DeleteFunc(o.postponedCommits, func(c observedCommit) bool {
+		if c.length > o.len() {
+			return false
+		}
+		o.checkContains(c)
+		o.uncheckedCommits--
+		return true
+	})
 	for i := range o.replicas {
 		r, id := &o.replicas[i], protocols.NodeID(i)
 		// Skip a replica that lost its disk and has not caught up. It may have replied before the loss, and no longer
@@ -325,6 +341,18 @@ func (o *historyChecker) onCommitted(at protocols.Time, node protocols.NodeID, e
 		n := len(o.log) - minObservedCommits
 		o.prunedLength += uint64(n)
 		o.log = append(o.log[:0], o.log[n:]...)
+	}
+}
+
+// checkContains checks that the history of a commit contains the accepted request.
+func (o *historyChecker) checkContains(c observedCommit) {
+	in := o.prunedLength > 0 || o.invokedInEarlierEpoch[c.request]
+	for p := c.length; p > o.prunedLength && !in; p-- {
+		in = o.entryAt(p).matches(c.request)
+	}
+	if !in {
+		o.reportViolation(CommitOrder, c.at, c.request.client,
+			"accepts a result for request %v with a history of %d requests, which does not contain that request", c.request, c.length)
 	}
 }
 
