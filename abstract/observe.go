@@ -116,11 +116,11 @@ type historyChecker struct {
 
 const maxPostponedCommits = 64
 
-// observedCommit is a client's acceptance of a request with a history of the given length.
+// observedCommit is a client's acceptance of a request in an instance, with a history of the given length.
 type observedCommit struct {
-	at      protocols.Time
-	request requestID
-	length  uint64
+	at               protocols.Time
+	request          requestID
+	instance, length uint64
 }
 
 var _ protocols.SendObserver = (*historyChecker)(nil)
@@ -295,7 +295,7 @@ func (o *historyChecker) onInstanceStarted(at protocols.Time, node protocols.Nod
 // include the client's request.
 func (o *historyChecker) onCommitted(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	instance, length := ev.View, ev.Index
-	commit := observedCommit{at, requestID{node, ev.Timestamp, truncateDigest(ev.Digest)}, length}
+	commit := observedCommit{at, requestID{node, ev.Timestamp, truncateDigest(ev.Digest)}, instance, length}
 	if length > o.len() && !o.extendCommitted(instance, length) {
 		// This happens if the replicas that have replied skipped part of the history by a state transfer.
 		if o.uncheckedCommits++; len(o.postponedCommits) < maxPostponedCommits {
@@ -303,15 +303,14 @@ func (o *historyChecker) onCommitted(at protocols.Time, node protocols.NodeID, e
 		}
 		return
 	}
-	for p := length; p > o.prunedLength && o.entryAt(p).instance > instance; p-- {
-		o.entryAt(p).instance = instance
-	}
-	o.checkContains(commit)
+	o.recordCommit(commit)
+	earliestInstance := instance
 	o.postponedCommits = slices.DeleteFunc(o.postponedCommits, func(c observedCommit) bool {
 		if c.length > o.len() {
 			return false
 		}
-		o.checkContains(c)
+		o.recordCommit(c)
+		earliestInstance = min(earliestInstance, c.instance)
 		o.uncheckedCommits--
 		return true
 	})
@@ -328,7 +327,7 @@ func (o *historyChecker) onCommitted(at protocols.Time, node protocols.NodeID, e
 		}
 	}
 	for i := range o.abortsByInstance {
-		if e := &o.abortsByInstance[i]; e.instance >= instance {
+		if e := &o.abortsByInstance[i]; e.instance >= earliestInstance {
 			for j, list := range e.aborts {
 				if id := protocols.NodeID(j); len(list) > 0 && o.isCorrect(id) {
 					o.checkAbortHistory(at, id, e.instance, &list[0].History, "signed")
@@ -344,8 +343,12 @@ func (o *historyChecker) onCommitted(at protocols.Time, node protocols.NodeID, e
 	}
 }
 
-// checkContains checks that the history of a commit contains the accepted request.
-func (o *historyChecker) checkContains(c observedCommit) {
+// recordCommit marks the history of a commit as committed by its instance at the latest, and checks that the history
+// contains the accepted request.
+func (o *historyChecker) recordCommit(c observedCommit) {
+	for p := c.length; p > o.prunedLength && o.entryAt(p).instance > c.instance; p-- {
+		o.entryAt(p).instance = c.instance
+	}
 	in := o.prunedLength > 0 || o.invokedInEarlierEpoch[c.request]
 	for p := c.length; p > o.prunedLength && !in; p-- {
 		in = o.entryAt(p).matches(c.request)
