@@ -133,7 +133,8 @@ func (c *Client) expectedLatency() time.Duration {
 func (c *Client) NoteInnerLatency(d time.Duration) { c.NoteInnerCompletion(d, false) }
 
 // NoteInnerCompletion records how long the inner protocol took to order a request, even one that was too late for its
-// instance. The argument retransmitted says whether the inner client sent the request more than once.
+// instance. The argument retransmitted says whether the inner client sent the request more than once. Such a sample is
+// ignored, except on a slow network.
 func (c *Client) NoteInnerCompletion(d time.Duration, retransmitted bool) {
 	// The latency of a retransmitted request may be mostly a timeout (Karn's rule). If it counted, a primary that orders
 	// only retransmitted requests could inflate the timeouts of the next fast instance. It does count on a slow network,

@@ -48,6 +48,14 @@ func TestExpectedLatencyIgnoresOneSlowBackupRequestAndIsCapped(t *testing.T) {
 	require.Less(t, c.expectedLatency(), maxTimeoutFactor*c.maxTimeout)
 }
 
+func TestRetransmittedRequestsCountOnASlowNetwork(t *testing.T) {
+	c := startStubbedClient(t, nil)
+	c.latencies.lastRoundTrip = time.Second
+	c.NoteInnerCompletion(3*time.Second, true)
+	c.NoteInnerCompletion(3*time.Second, true)
+	require.Equal(t, 3*time.Second, c.expectedLatency())
+}
+
 func TestFastInstanceLatencyCountsOnlyIfQueueingExplainsIt(t *testing.T) {
 	c := startStubbedClient(t, nil)
 	c.commitAfter(time.Second, 1000)
