@@ -60,7 +60,7 @@ func (c Card) Conclusions() []string {
 	if sentence := limitingFactorsSentence(subject, peaks); sentence != "" {
 		out = append(out, sentence)
 	}
-	if largest := c.rankBy(func(s *Score) *measurement { return s.peakAtMaxSize }); len(largest) > 0 {
+	if largest := c.rankScaled(func(s *Score) *measurement { return s.peakAtMaxSize }); len(largest) > 0 {
 		if sentence := limitingFactorsSentence("At the largest size ("+sizesText(largest)+")", largest); sentence != "" {
 			out = append(out, sentence)
 		}
@@ -85,6 +85,22 @@ func (c Card) rankBy(of func(*Score) *measurement) []rankedRow {
 	}
 	slices.SortStableFunc(list, func(a, b rankedRow) int { return cmp.Compare(b.median, a.median) })
 	return list
+}
+
+// rankScaled is like rankBy, for a measurement at a larger cluster size. A row whose smallest cluster already has the
+// largest of these sizes lacks that measurement, and is ranked by its peak.
+func (c Card) rankScaled(of func(*Score) *measurement) []rankedRow {
+	scaled := c.rankBy(of)
+	if len(scaled) == 0 {
+		return nil
+	}
+	most := largestCluster(scaled)
+	return c.rankBy(func(s *Score) *measurement {
+		if of(s) == nil && s.peak != nil && sameNOrF(s.peak.medianGroup.Scenario, most) {
+			return s.peak
+		}
+		return of(s)
+	})
 }
 
 // describe names a row with its value.
@@ -142,16 +158,20 @@ func sizesText(list []rankedRow) string {
 
 // filterLargestSize returns the entries that have the same n or the same f as the largest cluster.
 func filterLargestSize(all []rankedRow) []rankedRow {
-	most := slices.MaxFunc(all, func(a, b rankedRow) int { return bySize(a.medianGroup, b.medianGroup) }).medianGroup.Scenario
-	return slices.DeleteFunc(slices.Clone(all), func(e rankedRow) bool {
-		return e.medianGroup.Scenario.N != most.N && e.medianGroup.Scenario.F != most.F
-	})
+	most := largestCluster(all)
+	return slices.DeleteFunc(slices.Clone(all), func(e rankedRow) bool { return !sameNOrF(e.medianGroup.Scenario, most) })
 }
+
+func largestCluster(list []rankedRow) *scenario.Scenario {
+	return slices.MaxFunc(list, func(a, b rankedRow) int { return bySize(a.medianGroup, b.medianGroup) }).medianGroup.Scenario
+}
+
+func sameNOrF(a, b *scenario.Scenario) bool { return a.N == b.N || a.F == b.F }
 
 // largestSizeSentence compares the rows whose largest cluster has the same n or the same f as the largest cluster
 // overall. It returns "" if fewer than two rows qualify.
 func (c Card) largestSizeSentence() string {
-	all := c.rankBy(func(s *Score) *measurement { return s.peakAtMaxSize })
+	all := c.rankScaled(func(s *Score) *measurement { return s.peakAtMaxSize })
 	if len(all) == 0 {
 		return ""
 	}

@@ -59,8 +59,8 @@ func (c Card) hasComparablePeaks() bool {
 func scalingSentences(cards []Card) (out []string) {
 	_, own := splitTitles(cards)
 	for i, c := range cards {
-		largest := c.rankBy(func(s *Score) *measurement { return s.peakAtMaxSize })
-		found := c.rankBy(func(s *Score) *measurement { return s.peakAtMaxSearchedSize })
+		largest := c.rankScaled(func(s *Score) *measurement { return s.peakAtMaxSize })
+		found := c.rankScaled(func(s *Score) *measurement { return s.peakAtMaxSearchedSize })
 		if len(largest) < 2 || out != nil && len(found) < 2 {
 			continue
 		}
@@ -204,9 +204,7 @@ func (c Card) scalingSentence(subject, setting string, list []rankedRow) string 
 	first := list[0].medianGroup.Scenario
 	if load != "" {
 		subject += " with " + load
-	} else if !slices.ContainsFunc(list, func(e rankedRow) bool {
-		return e.medianGroup.Scenario.N != first.N && e.medianGroup.Scenario.F != first.F
-	}) {
+	} else if !slices.ContainsFunc(list, func(e rankedRow) bool { return !sameNOrF(e.medianGroup.Scenario, first) }) {
 		values += "; " + leadersText(list)
 	}
 	if absent := c.namesAbsentFrom(list, (*Score).label); absent != "" {

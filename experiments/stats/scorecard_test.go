@@ -272,3 +272,26 @@ func TestConclusionsFollowFromTheResults(t *testing.T) {
 	require.NotContains(t, changed[1], "rising", "a censored latency is not ranked")
 	require.Contains(t, changed[3], "the load generator left clients idle for near")
 }
+
+func TestRowThatRanOnlyAtTheLargestSizeIsRankedThere(t *testing.T) {
+	groups := syntheticGroups(t, `
+suite: s
+base: {protocol: alpha, workload: {app: market}}
+matrix:
+  variant: {both: {}, also: {options.batch: 1}}
+  f: [1, 2]
+  clients: [1, 2, 3]
+runs:
+  - name: single
+    matrix:
+      variant: {large: {options.batch: 2, f: 2}, small: {options.batch: 3, f: 1}}
+      clients: [1, 2, 3]
+`, func(c *suite.Cell, r *result.Result) {
+		r.GoodputTPS = map[string]result.Fixed{"both": 100e6, "also": 200e6, "large": 900e6, "small": 950e6}[c.Axes[0].Value]
+	})
+	cards := Scorecards(testrun.Catalog(), "", groups)
+	require.Len(t, cards, 1)
+	require.Contains(t, cards[0].Conclusions(), "Peak goodput at the largest size (7 replicas): alpha large (900.0 ops/s) leads, "+
+		"ahead of alpha also (200.0 ops/s). That size has no usable run of alpha small.")
+	require.Regexp(t, `: alpha large 900.*; no such run of alpha small\.$`, scalingSentences(cards)[0])
+}
