@@ -80,7 +80,10 @@ func printForecast(w io.Writer, total time.Duration, cells []forecast.Cell, tuni
 			fmt.Fprintf(w, "%9s  %s\n", simwatch.Rough(c.CPU), c.Label())
 		}
 	}
-	if slices.ContainsFunc(cells, adapts) {
+	switch {
+	case slices.ContainsFunc(cells, adapts):
 		fmt.Fprintln(w, "an adaptive window or a search can take many times longer; --cell-limit bounds each run")
+	case slices.ContainsFunc(cells, func(c forecast.Cell) bool { return c.Unanswered && !c.Limited }):
+		fmt.Fprintln(w, "a trial ended before its first response, so the sweep can take many times longer; --cell-limit bounds each run")
 	}
 }

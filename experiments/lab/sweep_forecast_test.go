@@ -10,6 +10,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/internal/forecast"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/suite"
 )
 
 func TestSweepEstimatesPendingCellsAndStopsThemAtTheLimit(t *testing.T) {
@@ -40,4 +44,12 @@ claims: [{id: fast, text: t, check: {value: throughput, where: {protocol: pbft},
 	out, log = sweep()
 	require.Contains(t, out, "undecided")
 	require.Contains(t, log, "for 1 cell\n")
+}
+
+func TestForecastWarnsOfATrialWithoutResponses(t *testing.T) {
+	for _, unanswered := range []bool{false, true} {
+		var log strings.Builder
+		printForecast(&log, time.Minute, []forecast.Cell{{Cell: &suite.Cell{Scenario: new(scenario.Scenario)}, Unanswered: unanswered}}, 0)
+		require.Equal(t, unanswered, strings.Contains(log.String(), "can take many times longer"), log.String())
+	}
 }

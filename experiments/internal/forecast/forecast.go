@@ -42,6 +42,9 @@ type Cell struct {
 	// CPU is the estimate that Fill sets. Limited reports whether it was capped at Limit.
 	CPU     time.Duration
 	Limited bool
+	// Unanswered reports that the pilot ended before its first response. The estimate then lacks the cost of executing
+	// requests, and may be far too low.
+	Unanswered bool
 
 	typicalScenario *scenario.Scenario // see typicalScenarioOf
 	work            float64
@@ -135,7 +138,7 @@ func (c *Cell) estimateFromPilot(from *Cell, p pilot) {
 	if c.Auto != nil {
 		seconds *= searchCostFactor
 	}
-	c.pilotDistance, c.CPU = d, simwatch.Seconds(seconds)
+	c.pilotDistance, c.CPU, c.Unanswered = d, simwatch.Seconds(seconds), !p.answered
 }
 
 // distance measures how poorly the CPU time of one cell predicts the CPU time of the other. It is 0 if the cells differ

@@ -50,8 +50,39 @@ func TestExtrapolateIgnoresTheInitialBurst(t *testing.T) {
 }
 
 func TestPilotOutlastsTheStartOfLargeSite(t *testing.T) {
-	starting, large := &simwatch.Run{Now: 50 * time.Millisecond, Total: time.Minute}, &pilot{setupCPU: time.Second}
+	starting, large := &simwatch.Run{Now: 100 * time.Millisecond, Total: time.Minute}, &pilot{setupCPU: time.Second}
 	require.False(t, new(pilot).shouldContinue(starting, maxPilotCPU))
 	require.True(t, large.shouldContinue(starting, maxPilotCPU))
 	require.False(t, large.shouldContinue(starting, large.setupCPU))
+}
+
+func TestPilotOutlastsAnExpensiveStart(t *testing.T) {
+	for name, c := range map[string]struct {
+		simulated, cpu time.Duration
+		want           bool
+	}{
+		"all nodes are starting": {time.Millisecond, 2 * time.Second, true},
+		"the start is over":      {100 * time.Millisecond, 2 * time.Second, false},
+		"the start does not end": {time.Millisecond, maxStartCPU, false},
+	} {
+		r := &simwatch.Run{Now: c.simulated, Total: time.Minute}
+		require.Equal(t, c.want, new(pilot).shouldContinue(r, c.cpu), name)
+	}
+}
+
+func TestCellsInheritThatTheirPilotGotNoResponse(t *testing.T) {
+	s, err := suite.Parse("s.yaml", []byte("suite: s\nbase: {f: 1}\nmatrix: {protocol: [pbft, chain], seed: {count: 2}}"), "")
+	require.NoError(t, err)
+	expanded, err := s.Expand(run.Catalog())
+	require.NoError(t, err)
+	var cells []Cell
+	for _, cell := range expanded {
+		cells = append(cells, Cell{Cell: cell})
+	}
+	fill(t.Context(), run.Catalog(), cells, func(s *scenario.Scenario) pilot {
+		return pilot{eventsCPU: time.Second, answered: s.Protocol == "pbft"}
+	})
+	for _, c := range cells {
+		require.Equal(t, c.Scenario.Protocol == "chain", c.Unanswered, c.Label())
+	}
 }

@@ -17,12 +17,18 @@ import (
 // maxPilotCPU.
 const minPilotCPU, maxPilotCPU, pilotWindowShare = 40 * time.Millisecond, 300 * time.Millisecond, 0.02
 
+// When thousands of nodes start at once, the first milliseconds can take seconds of CPU time, and extrapolating them
+// would overestimate a run a hundredfold. A pilot therefore simulates at least startWindowShare of the window,
+// unless that takes more than maxStartCPU.
+const startWindowShare, maxStartCPU = 0.001, 10 * time.Second
+
 // pilot holds the CPU times from a short trial run of a cell.
 type pilot struct {
 	setupCPU  time.Duration // before the first event
 	eventsCPU time.Duration // time to process the events, extrapolated to the whole first window and any reruns
 	spentCPU  time.Duration
 	failed    bool
+	answered  bool // whether a request finished during the pilot
 }
 
 // sample records how much CPU time a pilot run needed to get from its first event to the simulated time "at".
@@ -48,6 +54,7 @@ func runPilot(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenar
 		if !r.Done {
 			cpu = extrapolate(samples, r.Total)
 		}
+		p.answered = r.Answered > 0 || r.Done
 		p.eventsCPU = simwatch.Seconds(cpu.Seconds() * float64(1+r.Following))
 		cancel()
 	}), catalog, s, run.Options{})
@@ -58,8 +65,12 @@ func runPilot(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenar
 // may exceed maxPilotCPU, because the first events of a large site also have a one-time cost that grows with the site's
 // size.
 func (p *pilot) shouldContinue(r *simwatch.Run, cpu time.Duration) bool {
+	limit := max(maxPilotCPU, p.setupCPU)
+	if r.Now.Seconds() < startWindowShare*r.Total.Seconds() {
+		limit = max(limit, maxStartCPU)
+	}
 	typical := r.Answered > 0 && r.Now.Seconds() > pilotWindowShare*r.Total.Seconds()
-	return !r.Done && cpu < max(maxPilotCPU, p.setupCPU) && (cpu < minPilotCPU || !typical)
+	return !r.Done && cpu < limit && (cpu < minPilotCPU || !typical)
 }
 
 // extrapolate estimates the CPU time that the run needs to reach the simulated time "end". The speed in the first
