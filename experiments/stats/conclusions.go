@@ -60,7 +60,7 @@ func (c Card) Conclusions() []string {
 	if sentence := limitingFactorsSentence(subject, peaks); sentence != "" {
 		out = append(out, sentence)
 	}
-	if largest := c.rankScaled(func(s *Score) *measurement { return s.peakAtMaxSize }); len(largest) > 0 {
+	if largest := c.peaksAtMaxSize(); len(largest) > 0 {
 		if sentence := limitingFactorsSentence("At the largest size ("+sizesText(largest)+")", largest); sentence != "" {
 			out = append(out, sentence)
 		}
@@ -87,19 +87,33 @@ func (c Card) rankBy(of func(*Score) *measurement) []rankedRow {
 	return list
 }
 
-// rankScaled is like rankBy, for a measurement at a larger cluster size. A row whose smallest cluster already has the
-// largest of these sizes lacks that measurement, and is ranked by its peak.
-func (c Card) rankScaled(of func(*Score) *measurement) []rankedRow {
-	scaled := c.rankBy(of)
-	if len(scaled) == 0 {
+// rankScaled is like rankBy, for a measurement that a row has only if it ran at several cluster sizes. The other rows
+// are ranked by the measurement that unscaled selects, provided that they share n or f with the largest cluster of all
+// rows. It returns nil if no row ran at several sizes.
+func (c Card) rankScaled(scaled, unscaled func(*Score) *measurement) []rankedRow {
+	if len(c.rankBy(scaled)) == 0 {
 		return nil
 	}
-	most := largestCluster(scaled)
-	return c.rankBy(func(s *Score) *measurement {
-		if of(s) == nil && s.peak != nil && sameNOrF(s.peak.medianGroup.Scenario, most) {
-			return s.peak
+	all := c.rankBy(func(s *Score) *measurement { return cmp.Or(scaled(s), unscaled(s)) })
+	most := largestCluster(all)
+	return slices.DeleteFunc(all, func(e rankedRow) bool {
+		return scaled(e.score) == nil && !sameNOrF(e.medianGroup.Scenario, most)
+	})
+}
+
+// peaksAtMaxSize ranks the rows by the peaks of their largest clusters.
+func (c Card) peaksAtMaxSize() []rankedRow {
+	return c.rankScaled(func(s *Score) *measurement { return s.peakAtMaxSize },
+		func(s *Score) *measurement { return cmp.Or(s.atHeaviestLoad, s.peak) })
+}
+
+// peaksAtMaxSearchedSize is like peaksAtMaxSize, but considers only peaks that a search over the load found.
+func (c Card) peaksAtMaxSearchedSize() []rankedRow {
+	return c.rankScaled(func(s *Score) *measurement { return s.peakAtMaxSearchedSize }, func(s *Score) *measurement {
+		if !isClientSearch(s.peak.medianGroup.Axes) {
+			return nil
 		}
-		return of(s)
+		return s.peak
 	})
 }
 
@@ -171,7 +185,7 @@ func sameNOrF(a, b *scenario.Scenario) bool { return a.N == b.N || a.F == b.F }
 // largestSizeSentence compares the rows whose largest cluster has the same n or the same f as the largest cluster
 // overall. It returns "" if fewer than two rows qualify.
 func (c Card) largestSizeSentence() string {
-	all := c.rankScaled(func(s *Score) *measurement { return s.peakAtMaxSize })
+	all := c.peaksAtMaxSize()
 	if len(all) == 0 {
 		return ""
 	}

@@ -54,9 +54,11 @@ func (s *Score) useValueAtLoad(load int64) {
 	s.peak = peakOf(filter(filterSameSize(groups, s.peak.medianGroup), func(g *Group) bool { return g.loadLevel() == load }))
 	s.peak.isLowerBound = s.peak.medianGroup.GeneratorLimited()
 	s.LowerBound, s.MostlyBackup = s.peak.isLowerBound, s.peak.medianGroup.MostlyBackup()
-	if most := slices.MaxFunc(groups, bySize); most.Scenario.N > s.Replicas && s.peakAtMaxSearchedSize == nil {
-		s.peakAtMaxSize = peakOf([]*Group{slices.MaxFunc(filterSameSize(groups, most), byLoad)})
-		s.peakAtMaxSize.isLowerBound = true
+	most := slices.MaxFunc(groups, bySize)
+	s.atHeaviestLoad = peakOf([]*Group{slices.MaxFunc(filterSameSize(groups, most), byLoad)})
+	s.atHeaviestLoad.isLowerBound = true
+	if most.Scenario.N > s.Replicas && s.peakAtMaxSearchedSize == nil {
+		s.peakAtMaxSize = s.atHeaviestLoad
 	}
 }
 

@@ -59,8 +59,7 @@ func (c Card) hasComparablePeaks() bool {
 func scalingSentences(cards []Card) (out []string) {
 	_, own := splitTitles(cards)
 	for i, c := range cards {
-		largest := c.rankScaled(func(s *Score) *measurement { return s.peakAtMaxSize })
-		found := c.rankScaled(func(s *Score) *measurement { return s.peakAtMaxSearchedSize })
+		largest, found := c.peaksAtMaxSize(), c.peaksAtMaxSearchedSize()
 		if len(largest) < 2 || out != nil && len(found) < 2 {
 			continue
 		}

@@ -3,6 +3,8 @@
 package stats
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -108,4 +110,39 @@ func TestAttackIsComparedDespiteDerivedWorkloadOptions(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.Equal(t, 1, Scorecards(nil, "", groups)[0].Scores[0].Attacks)
+}
+
+func TestLargestClusterIncludesRowsWithOneSize(t *testing.T) {
+	for name, c := range map[string]struct {
+		base, single string
+		peakClients  int
+		want         string
+	}{
+		"the same size": {
+			"{}", "{protocol: [beta], f: [2], clients: [8, 16]}", 4,
+			"Largest cluster (n = 7, f = 2): alpha 28.0, beta 20.0 (n = 5, f = 2); alpha leads; no such run of alpha batch=1.",
+		},
+		"a smaller size": {"{}", "{protocol: [beta], f: [1], clients: [8, 16]}", 4, ""},
+		"devices beyond the common load": {
+			"{gateways: {count: 1}}", "{protocol: [beta], f: [2], clients: [8, 16]}", 32,
+			"Largest cluster with 16 devices (n = 7, f = 2): alpha 112, beta 80.0 (n = 5, f = 2); no such run of alpha batch=1. " +
+				"Not deployable: device gateways exist only in experiments.",
+		},
+	} {
+		text := `
+suite: s
+base: ` + c.base + `
+matrix: {protocol: [alpha], f: [1], clients: [4, 8]}
+runs:
+  - {name: large, matrix: {protocol: [alpha], f: [2], clients: [8, 16]}}
+  - {name: small, matrix: {protocol: [alpha], options.batch: [1], f: [1], clients: [4, 8]}}
+  - {name: single, matrix: ` + c.single + `}`
+		s, err := suite.Parse("s.yaml", []byte(text), "")
+		require.NoError(t, err)
+		_, sentences := Overview(nil, s, syntheticGroups(t, text, func(_ *suite.Cell, r *result.Result) {
+			r.GoodputTPS = result.Fixed(min(r.Clients, c.peakClients)*r.N) * 1e6
+		}))
+		sentences = slices.DeleteFunc(sentences, func(s string) bool { return !strings.HasPrefix(s, "Largest cluster") })
+		require.Equal(t, c.want, strings.Join(sentences, " "), name)
+	}
 }
