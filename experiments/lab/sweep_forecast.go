@@ -84,6 +84,6 @@ func printForecast(w io.Writer, total time.Duration, cells []forecast.Cell, tuni
 	case slices.ContainsFunc(cells, adapts):
 		fmt.Fprintln(w, "an adaptive window or a search can take many times longer; --cell-limit bounds each run")
 	case slices.ContainsFunc(cells, func(c forecast.Cell) bool { return c.Unanswered && !c.Limited }):
-		fmt.Fprintln(w, "a trial ended before its first response, so the sweep can take many times longer; --cell-limit bounds each run")
+		fmt.Fprintln(w, "a run whose first response comes late can take many times longer; --cell-limit bounds each run")
 	}
 }

@@ -58,14 +58,15 @@ func TestPilotOutlastsTheStartOfLargeSite(t *testing.T) {
 
 func TestPilotOutlastsAnExpensiveStart(t *testing.T) {
 	for name, c := range map[string]struct {
-		simulated, cpu time.Duration
-		want           bool
+		simulated, window, cpu time.Duration
+		want                   bool
 	}{
-		"all nodes are starting": {time.Millisecond, 2 * time.Second, true},
-		"the start is over":      {100 * time.Millisecond, 2 * time.Second, false},
-		"the start does not end": {time.Millisecond, maxStartCPU, false},
+		"all nodes are starting": {time.Millisecond, time.Minute, 2 * time.Second, true},
+		"the start is over":      {80 * time.Millisecond, time.Minute, 2 * time.Second, false},
+		"a long window":          {time.Second, time.Hour, 2 * time.Second, false},
+		"the start does not end": {time.Millisecond, time.Minute, maxStartCPU, false},
 	} {
-		r := &simwatch.Run{Now: c.simulated, Total: time.Minute}
+		r := &simwatch.Run{Now: c.simulated, Total: c.window}
 		require.Equal(t, c.want, new(pilot).shouldContinue(r, c.cpu), name)
 	}
 }

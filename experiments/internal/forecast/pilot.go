@@ -18,9 +18,9 @@ import (
 const minPilotCPU, maxPilotCPU, pilotWindowShare = 40 * time.Millisecond, 300 * time.Millisecond, 0.02
 
 // When thousands of nodes start at once, the first milliseconds can take seconds of CPU time, and extrapolating them
-// would overestimate a run a hundredfold. A pilot therefore simulates at least startWindowShare of the window,
-// unless that takes more than maxStartCPU.
-const startWindowShare, maxStartCPU = 0.001, 10 * time.Second
+// would overestimate a run a hundredfold. A pilot therefore simulates the whole start, unless that takes more than
+// maxStartCPU. The start is startWindowShare of the window, but no longer than maxStart.
+const startWindowShare, maxStart, maxStartCPU = 0.001, 100 * time.Millisecond, 10 * time.Second
 
 // pilot holds the CPU times from a short trial run of a cell.
 type pilot struct {
@@ -66,7 +66,7 @@ func runPilot(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenar
 // size.
 func (p *pilot) shouldContinue(r *simwatch.Run, cpu time.Duration) bool {
 	limit := max(maxPilotCPU, p.setupCPU)
-	if r.Now.Seconds() < startWindowShare*r.Total.Seconds() {
+	if r.Now < maxStart && r.Now.Seconds() < startWindowShare*r.Total.Seconds() {
 		limit = max(limit, maxStartCPU)
 	}
 	typical := r.Answered > 0 && r.Now.Seconds() > pilotWindowShare*r.Total.Seconds()
