@@ -91,9 +91,20 @@ func (f *fixture) start(c Config) {
 	})
 	f.Cleanup(f.stop)
 	for n, config := range callerTLSConfigs() {
-		f.transports[byte(n)] = &http.Transport{DialContext: pipes.dial, TLSClientConfig: config, DisableCompression: true}
+		dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+			pipe, err := pipes.dial(ctx, network, address)
+			return callerConn{tls.Client(pipe, config)}, err
+		}
+		f.transports[byte(n)] = &http.Transport{DialTLSContext: dial, DisableCompression: true}
 	}
 }
+
+// callerConn closes without sending a TLS alert. A pipe has no buffer, so the alert would block until its deadline if
+// the device has stopped reading. That deadline would never come: http.Transport holds a mutex while it closes a
+// connection, and the clock of synctest does not advance while a goroutine waits for a mutex.
+type callerConn struct{ *tls.Conn }
+
+func (c callerConn) Close() error { return c.NetConn().Close() }
 
 // callerTLSConfigs returns the client TLS configurations, indexed by account. Index 0 is anonymous, and the last entry
 // has a key that belongs to no account.
