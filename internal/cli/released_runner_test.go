@@ -222,7 +222,8 @@ func (r *pageRunner) start(line string) *shellJob {
 
 // finish waits for a job's exit code and returns its output.
 func (r *pageRunner) finish(j *shellJob, code int) string {
-	if strings.HasPrefix(j.line, "go ") { // compiling with an empty cache can take longer than testenv.Hang
+	// On a busy machine, compiling and searching can take longer than testenv.Hang. The timeout of go test still applies.
+	if strings.HasPrefix(j.line, "go ") || strings.HasPrefix(j.line, "edgebft choose ") {
 		<-j.done
 	}
 	testenv.Eventually(r, j.line+" exits", j.hasExited)
