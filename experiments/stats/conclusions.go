@@ -87,24 +87,37 @@ func (c Card) rankBy(of func(*Score) *measurement) []rankedRow {
 	return list
 }
 
-// rankScaled is like rankBy, for a measurement that a row has only if it ran at several cluster sizes. The other rows
-// are ranked by the measurement that unscaled selects, provided that they share n or f with the largest cluster of all
-// rows. It returns nil if no row ran at several sizes.
+// rankScaled is like rankBy, for a measurement that a row has only if it ran at several cluster sizes. A row with one
+// size is ranked by the measurement that unscaled selects, provided that it can be compared: it must share n or f with
+// the largest cluster of a row with several sizes, or share the largest size of all with another row. rankScaled returns
+// nil if no row ran at several sizes.
 func (c Card) rankScaled(scaled, unscaled func(*Score) *measurement) []rankedRow {
-	if len(c.rankBy(scaled)) == 0 {
+	peers := c.rankBy(scaled)
+	if len(peers) == 0 {
 		return nil
 	}
 	all := c.rankBy(func(s *Score) *measurement { return cmp.Or(scaled(s), unscaled(s)) })
-	most := largestCluster(all)
+	if largest := filterLargestSize(all); len(largest) > 1 {
+		peers = largest
+	}
 	return slices.DeleteFunc(all, func(e rankedRow) bool {
-		return scaled(e.score) == nil && !sameNOrF(e.medianGroup.Scenario, most)
+		return scaled(e.score) == nil && !slices.ContainsFunc(peers, func(other rankedRow) bool {
+			return sameNOrF(e.medianGroup.Scenario, other.medianGroup.Scenario)
+		})
 	})
 }
 
-// peaksAtMaxSize ranks the rows by the peaks of their largest clusters.
+// peaksAtMaxSize ranks the rows by the peaks of their largest clusters. If the card compares rows at one load, a row
+// with one size enters with no heavier load than the other rows' largest clusters had.
 func (c Card) peaksAtMaxSize() []rankedRow {
-	return c.rankScaled(func(s *Score) *measurement { return s.peakAtMaxSize },
-		func(s *Score) *measurement { return cmp.Or(s.atHeaviestLoad, s.peak) })
+	scaled := func(s *Score) *measurement { return s.peakAtMaxSize }
+	return c.rankScaled(scaled, func(s *Score) *measurement {
+		if c.fixedLoadName == "" {
+			return s.peak
+		}
+		limit := heaviestLoad(c.rankBy(scaled))
+		return atHeaviestLoad(filter(s.groupsAtMaxSize(), func(g *Group) bool { return byLoad(g, limit) <= 0 }))
+	})
 }
 
 // peaksAtMaxSearchedSize is like peaksAtMaxSize, but considers only peaks that a search over the load found.
@@ -172,12 +185,12 @@ func sizesText(list []rankedRow) string {
 
 // filterLargestSize returns the entries that have the same n or the same f as the largest cluster.
 func filterLargestSize(all []rankedRow) []rankedRow {
-	most := largestCluster(all)
+	most := slices.MaxFunc(all, func(a, b rankedRow) int { return bySize(a.medianGroup, b.medianGroup) }).medianGroup.Scenario
 	return slices.DeleteFunc(slices.Clone(all), func(e rankedRow) bool { return !sameNOrF(e.medianGroup.Scenario, most) })
 }
 
-func largestCluster(list []rankedRow) *scenario.Scenario {
-	return slices.MaxFunc(list, func(a, b rankedRow) int { return bySize(a.medianGroup, b.medianGroup) }).medianGroup.Scenario
+func heaviestLoad(list []rankedRow) *Group {
+	return slices.MaxFunc(list, func(a, b rankedRow) int { return byLoad(a.medianGroup, b.medianGroup) }).medianGroup
 }
 
 func sameNOrF(a, b *scenario.Scenario) bool { return a.N == b.N || a.F == b.F }

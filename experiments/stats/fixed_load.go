@@ -54,12 +54,25 @@ func (s *Score) useValueAtLoad(load int64) {
 	s.peak = peakOf(filter(filterSameSize(groups, s.peak.medianGroup), func(g *Group) bool { return g.loadLevel() == load }))
 	s.peak.isLowerBound = s.peak.medianGroup.GeneratorLimited()
 	s.LowerBound, s.MostlyBackup = s.peak.isLowerBound, s.peak.medianGroup.MostlyBackup()
-	most := slices.MaxFunc(groups, bySize)
-	s.atHeaviestLoad = peakOf([]*Group{slices.MaxFunc(filterSameSize(groups, most), byLoad)})
-	s.atHeaviestLoad.isLowerBound = true
-	if most.Scenario.N > s.Replicas && s.peakAtMaxSearchedSize == nil {
-		s.peakAtMaxSize = s.atHeaviestLoad
+	if largest := s.groupsAtMaxSize(); largest[0].Scenario.N > s.Replicas && s.peakAtMaxSearchedSize == nil {
+		s.peakAtMaxSize = atHeaviestLoad(largest)
 	}
+}
+
+// groupsAtMaxSize returns the usable, fault-free groups of the row's largest cluster.
+func (s *Score) groupsAtMaxSize() []*Group {
+	groups := filter(Usable(*s.groups), (*Group).faultFree)
+	return filterSameSize(groups, slices.MaxFunc(groups, bySize))
+}
+
+// atHeaviestLoad returns the value of the group with the heaviest load, as a lower bound. It returns nil without groups.
+func atHeaviestLoad(groups []*Group) *measurement {
+	if len(groups) == 0 {
+		return nil
+	}
+	m := peakOf([]*Group{slices.MaxFunc(groups, byLoad)})
+	m.isLowerBound = true
+	return m
 }
 
 // rateTitle returns the heading for the card's throughput or goodput in a summary.

@@ -193,7 +193,7 @@ func (c Card) scalingSentence(subject, setting string, list []rankedRow) string 
 		list = largest
 	}
 	if c.fixedLoadName != "" { // drop the rows that reached neither their peak nor the heaviest load
-		most := slices.MaxFunc(list, func(a, b rankedRow) int { return byLoad(a.medianGroup, b.medianGroup) }).medianGroup
+		most := heaviestLoad(list)
 		list = slices.DeleteFunc(slices.Clone(list), func(e rankedRow) bool {
 			return e.isLowerBound && byLoad(e.medianGroup, most) < 0
 		})

@@ -128,6 +128,11 @@ func TestLargestClusterIncludesRowsWithOneSize(t *testing.T) {
 			"Largest cluster with 16 devices (n = 7, f = 2): alpha 112, beta 80.0 (n = 5, f = 2); no such run of alpha batch=1. " +
 				"Not deployable: device gateways exist only in experiments.",
 		},
+		"a heavier load than the others": {
+			"{gateways: {count: 1}}", "{protocol: [beta], f: [2], clients: [8, 16, 32]}", 32,
+			"Largest cluster with 16 devices (n = 7, f = 2): alpha 112, beta 80.0 (n = 5, f = 2); no such run of alpha batch=1. " +
+				"Not deployable: device gateways exist only in experiments.",
+		},
 	} {
 		text := `
 suite: s

@@ -61,8 +61,6 @@ type Score struct {
 	// peakAtMaxSearchedSize is the peak at the largest cluster size for which the number of clients was searched
 	// ("clients: [auto]"). It is nil unless that size exceeds the smallest size.
 	peakAtMaxSearchedSize *measurement
-	// atHeaviestLoad is the value of the largest cluster under its heaviest load. Only useValueAtLoad sets it.
-	atHeaviestLoad *measurement
 	// scalabilityLoadName names the load at which Scalability compares the sizes; "" if it compares peaks.
 	scalabilityLoadName string
 	faultModel, safety  string

@@ -3,10 +3,12 @@
 package stats
 
 import (
+	"fmt"
 	"math"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/internal/testrun"
@@ -274,7 +276,24 @@ func TestConclusionsFollowFromTheResults(t *testing.T) {
 }
 
 func TestRowThatRanOnlyAtTheLargestSizeIsRankedThere(t *testing.T) {
-	groups := syntheticGroups(t, `
+	for name, c := range map[string]struct {
+		bestF, otherF, replicas int
+		ranking, listed         string
+	}{
+		"the other row is smaller": {
+			2, 1, 7, "ahead of alpha also (200.0 ops/s). That size has no usable run of alpha other.",
+			`no such run of alpha other\.$`,
+		},
+		"the other row alone is larger": {
+			2, 3, 7, "ahead of alpha also (200.0 ops/s). That size has no usable run of alpha other.",
+			`no such run of alpha other\.$`,
+		},
+		"both rows are larger": {
+			3, 3, 10, "ahead of alpha other (500.0 ops/s). That size has no usable run of alpha also and alpha both.",
+			`no such run of alpha also and alpha both\.$`,
+		},
+	} {
+		groups := syntheticGroups(t, fmt.Sprintf(`
 suite: s
 base: {protocol: alpha, workload: {app: market}}
 matrix:
@@ -284,14 +303,15 @@ matrix:
 runs:
   - name: single
     matrix:
-      variant: {large: {options.batch: 2, f: 2}, small: {options.batch: 3, f: 1}}
+      variant: {best: {options.batch: 2, f: %d}, other: {options.batch: 3, f: %d}}
       clients: [1, 2, 3]
-`, func(c *suite.Cell, r *result.Result) {
-		r.GoodputTPS = map[string]result.Fixed{"both": 100e6, "also": 200e6, "large": 900e6, "small": 950e6}[c.Axes[0].Value]
-	})
-	cards := Scorecards(testrun.Catalog(), "", groups)
-	require.Len(t, cards, 1)
-	require.Contains(t, cards[0].Conclusions(), "Peak goodput at the largest size (7 replicas): alpha large (900.0 ops/s) leads, "+
-		"ahead of alpha also (200.0 ops/s). That size has no usable run of alpha small.")
-	require.Regexp(t, `: alpha large 900.*; no such run of alpha small\.$`, scalingSentences(cards)[0])
+`, c.bestF, c.otherF), func(c *suite.Cell, r *result.Result) {
+			r.GoodputTPS = map[string]result.Fixed{"both": 100e6, "also": 200e6, "best": 900e6, "other": 500e6}[c.Axes[0].Value]
+		})
+		cards := Scorecards(testrun.Catalog(), "", groups)
+		require.Len(t, cards, 1)
+		assert.Contains(t, cards[0].Conclusions(), fmt.Sprintf(
+			"Peak goodput at the largest size (%d replicas): alpha best (900.0 ops/s) leads, %s", c.replicas, c.ranking), name)
+		assert.Regexp(t, `: alpha best 900.*; `+c.listed, scalingSentences(cards)[0], name)
+	}
 }
