@@ -5,6 +5,7 @@ package agent
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 
 	"github.com/edgebft/edgebft/portal/client"
@@ -20,6 +21,10 @@ func (h *Hardware) Enrol(ctx context.Context, portal string, registrar [32]byte,
 	// Check the portal's URL now, because the later requests would silently keep retrying a wrong URL.
 	if err := c.Get(ctx, "/v1/status", new(status)); err != nil {
 		return market.ID{}, err
+	}
+	// Check the role first, so that a wrong key does not leave a registered device without an account.
+	if _, err := (&portalSession{client: c}).loginWithRole(ctx, registrar, "registrar"); err != nil {
+		return market.ID{}, fmt.Errorf("registrar: %w", err)
 	}
 	if err := h.lookUpID(ctx, c); err != nil {
 		return market.ID{}, err
