@@ -57,7 +57,8 @@ func (p *perProperty[T]) values() [2][3]T {
 	return [2][3]T{{c.CFT, c.XFT, c.BFT}, {a.CFT, a.XFT, a.BFT}}
 }
 
-func perPropertyOf[T any](r *nines.Reliability, f func(*big.Rat) T) perProperty[T] {
+// mapProbabilities applies f to the probabilities of consistency and availability under each fault model.
+func mapProbabilities[T any](r *nines.Reliability, f func(*big.Rat) T) perProperty[T] {
 	each := func(m nines.Models) perModel[T] { return perModel[T]{f(m.CFT), f(m.XFT), f(m.BFT)} }
 	return perProperty[T]{each(r.Consistency), each(r.Availability)}
 }
@@ -188,9 +189,9 @@ func calculateNines(w IO, params []*ninesParam, digits int) ([]ninesPoint, error
 			}
 			continue
 		}
-		pt.perProperty = perPropertyOf(r, nines.Of)
+		pt.perProperty = mapProbabilities(r, nines.Of)
 		if digits > 0 {
-			f := perPropertyOf(r, func(p *big.Rat) string { return nines.Failure(p, digits) })
+			f := mapProbabilities(r, func(p *big.Rat) string { return nines.Failure(p, digits) })
 			pt.Failure = &f
 		}
 		points = append(points, pt)

@@ -18,8 +18,8 @@ import (
 // fails, for example because derived timeouts differ between the models, it matches the records by their position in
 // the suite.
 //
-// The parameter ids, if not nil, lists the cells of the recorded suite. A record that is not listed can then match only
-// a probe of a search.
+// The parameter ids, if not nil, holds the cell ids of the recorded suite. A record with any other cell id then cannot
+// match one of the given cells, but only a trial run of a capacity search.
 func Counterparts(
 	cells []*suite.Cell, st *store.Store, env *store.Environment, catalog *scenario.Catalog, records []*store.Record, ids []string,
 ) ([]store.CellStatus, map[string][]scenario.Position, error) {

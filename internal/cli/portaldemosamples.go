@@ -51,7 +51,7 @@ func (s *demoSamplePlugs) run(ctx context.Context, url string) error {
 		name := fmt.Sprint("sample-", i)
 		h, err := loadDemoHardware(s.keysDir, name, "maker") // placeholder owner; demoResolveOwner finds the real one
 		if err == nil {
-			err = s.offer(ctx, url, &h)
+			err = s.certifyAndAwaitOwner(ctx, url, &h)
 		}
 		if err != nil {
 			return err
@@ -70,8 +70,9 @@ func (s *demoSamplePlugs) run(ctx context.Context, url string) error {
 	return nil
 }
 
-// offer certifies a plug, and waits until a visitor registers the plug. It retries while the portal is unavailable.
-func (s *demoSamplePlugs) offer(ctx context.Context, url string, h *portal.Hardware) error {
+// certifyAndAwaitOwner certifies a plug, and waits until a visitor registers the plug. It retries while the portal is
+// unavailable.
+func (s *demoSamplePlugs) certifyAndAwaitOwner(ctx context.Context, url string, h *portal.Hardware) error {
 	defer s.offeredPlug.Store(nil)
 	maker := portal.Maker{User: portal.User{Portal: url, Key: *h.Maker}}
 	for {

@@ -150,7 +150,8 @@ func Operate(c protocols.Client) *Operator {
 	return o
 }
 
-const timerDraft uint32 = 0x0902
+// timerRetransmit resends the draft record, or the request for the proof of the epoch change.
+const timerRetransmit uint32 = 0x0902
 
 // Start implements protocols.Node.
 func (o *Operator) Start(env protocols.Env, boot protocols.Boot) {
@@ -216,7 +217,7 @@ func (o *Operator) propose() {
 func (o *Operator) sendDraft() {
 	o.ownEnv.Multicast(o.draft.Record.Group(), o.draft)
 	o.ownEnv.CancelTimer(o.draftTimer)
-	o.draftTimer = o.ownEnv.SetTimer(minTickInterval, timerDraft, o.draft.Record.Epoch)
+	o.draftTimer = o.ownEnv.SetTimer(minTickInterval, timerRetransmit, o.draft.Record.Epoch)
 }
 
 // onReady handles READY.
@@ -293,7 +294,7 @@ func (o *Operator) Receive(e *protocols.Envelope, m protocols.Message, v protoco
 
 // Timeout implements protocols.Node.
 func (o *Operator) Timeout(t protocols.Timer) {
-	if t.Path != Path || t.Kind != timerDraft { // a timer of the embedded client
+	if t.Path != Path || t.Kind != timerRetransmit { // a timer of the embedded client
 		o.Client.Timeout(t)
 		return
 	}
@@ -332,7 +333,7 @@ func (o *Operator) onResult(c protocols.Completion) {
 
 func (o *Operator) askForLink() {
 	o.ownEnv.Multicast(o.draft.Record.Group(), &Ask{Epoch: o.record.Epoch})
-	o.ownEnv.SetTimer(minTickInterval, timerDraft, o.draft.Record.Epoch)
+	o.ownEnv.SetTimer(minTickInterval, timerRetransmit, o.draft.Record.Epoch)
 }
 
 func (o *Operator) finish(answer []byte) {

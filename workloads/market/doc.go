@@ -84,7 +84,7 @@
 //     k boundaries. Without a provider, it then ends and returns its budget.
 //   - Under version 1 of the rules, an offer cannot be replaced while its stake is locked (402).
 //   - An offer for an unknown or ended service gives 405.
-//   - The quality that an offer promises counts as the first measured bucket.
+//   - An offer's promised quality is stored as its first quality score, and measured scores are averaged with it.
 //   - A report is accepted only for an epoch that is due and has no verdict yet. An epoch that still has no verdict at
 //     the end of the final window gets the verdict None.
 //   - A panel is drawn when its epoch is due. The draw uses the latest beacon value, or zero if there is none yet.
@@ -142,7 +142,7 @@
 //
 //   - A payer signs the terms.
 //   - The owner sets the terms of a sale.
-//   - An account may decide about a party's money only if that party chose the account.
+//   - Each party chooses the accounts that decide about its money, such as an auditor.
 //   - Occupying any resource has a cost and a time limit.
 //
 // An object keeps the terms of the version under which it was opened.

@@ -25,13 +25,13 @@ const NoteStateTooLarge = "the offered state is too large"
 
 // The limits, which the package comment explains.
 const (
-	initialCreditBytes  = 64 << 10
-	maxCreditBytes      = 4 << 20
-	topUpCreditBytes    = 16 << 10
-	periodsPerTopUp     = 32
-	smallBytesPerPeriod = 1 << 10
-	maxQueuedBytes      = 256 << 10
-	maxBurstCopies      = 3
+	initialCreditBytes    = 64 << 10
+	maxCreditBytes        = 4 << 20
+	topUpCreditBytes      = 16 << 10
+	periodsPerTopUp       = 32
+	smallMessageAllowance = 1 << 10
+	maxQueuedBytes        = 256 << 10
+	maxBurstCopies        = 3
 
 	repairReserveBytes = 8 << 20
 	maxRepairCopies    = 4
@@ -127,7 +127,7 @@ func (b *Budget) Send(to protocols.NodeID, m protocols.WireMessage, x, y uint64)
 // copy of such a message is charged to the peer.
 func (b *Budget) SendCharged(to protocols.NodeID, m protocols.WireMessage) {
 	switch a, size := b.account(to), m.Msgsize(); {
-	case size <= smallBytesPerPeriod && a.smallBytesSent < smallBytesPerPeriod:
+	case size <= smallMessageAllowance && a.smallBytesSent < smallMessageAllowance:
 		a.smallBytesSent += size
 	case a.credit > 0:
 		a.credit -= int64(size)
@@ -165,7 +165,7 @@ func (b *Budget) AllowStream(to protocols.NodeID, item Item, size int) bool {
 // AllowReply reports whether a cached result may be sent to a client again. A small result is always allowed, because
 // it costs about as much to send as the request that asks for it.
 func (b *Budget) AllowReply(k protocols.RequestKey, result []byte) bool {
-	return len(result) <= smallBytesPerPeriod ||
+	return len(result) <= smallMessageAllowance ||
 		b.Allow(k.Client, Item{Tag: protocols.TagReply, A: k.Timestamp}, len(result))
 }
 
@@ -175,7 +175,7 @@ func (b *Budget) allow(to protocols.NodeID, item Item, size int, free int32, bou
 	switch {
 	case c.recent >= maxBurstCopies:
 		return b.refuse(a)
-	case size <= smallBytesPerPeriod && a.smallBytesSent < smallBytesPerPeriod:
+	case size <= smallMessageAllowance && a.smallBytesSent < smallMessageAllowance:
 		a.smallBytesSent += size
 		a.record(item, c, bound)
 		return true
@@ -270,7 +270,7 @@ func (b *Budget) account(peer protocols.NodeID) *account {
 		a.refusalCount = max(a.refusalCount-periods*toleratedRefusalsPerPeriod, 0)
 		a.repairReserveUsed = max(a.repairReserveUsed-periods*repairReserveBytes/periodsPerFullRefill, 0)
 		a.stateReserveUsed = max(a.stateReserveUsed-periods*max(b.stateReserveBytes()/periodsPerFullRefill+1,
-			smallBytesPerPeriod), 0)
+			smallMessageAllowance), 0)
 	}
 	if now.Sub(a.toppedUpAt) >= periodsPerTopUp*b.period {
 		a.credit, a.toppedUpAt = max(a.credit, topUpCreditBytes), now

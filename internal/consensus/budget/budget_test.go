@@ -138,7 +138,7 @@ func TestLargeRepliesAreLimitedAndAccountsBounded(t *testing.T) {
 			h.advanceClock(period)
 			require.Equal(t, want, b.AllowReply(k, result))
 		}
-		require.True(t, b.AllowReply(k, result[:smallBytesPerPeriod]))
+		require.True(t, b.AllowReply(k, result[:smallMessageAllowance]))
 	}
 	require.LessOrEqual(t, len(b.accounts), maxAccounts)
 }

@@ -26,8 +26,8 @@ const (
 	// finesCoveredByStake is the number of fines that an offer's stake should cover, even if the client requires less
 	// stake.
 	finesCoveredByStake = 5
-	// pricingUnitMS is one hour, the billing unit for two prices. Service.HoldRate is charged per hour. In a service that
-	// uses the provider's own device, Provider.Price pays for at most one hour.
+	// pricingUnitMS is one hour, the period for which Service.HoldRate is charged. If a service hires the provider's
+	// device and has longer epochs, Provider.Price also applies per hour instead of per epoch, unless PricePer is set.
 	pricingUnitMS = 3_600_000
 )
 
