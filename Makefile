@@ -29,7 +29,7 @@ package: ## like dist, but only for this machine; BOARDS='arm64 arm' adds the bi
 test: ## run the quick tests, which need only Go
 	$(GO) test ./...
 
-test-all: ## add the campaigns, and the tests that need Chromium, sshd, Slurm, Mosquitto, Prometheus or Python
+test-all: ## add slow tests, campaigns, and tests that need Chromium, sshd, Slurm, Mosquitto, Prometheus or Python
 	EDGEBFT_TEST_ALL=1 $(GO) test -timeout 40m ./...
 
 test-long: ## the long tier, which takes hours and is resumable; JOBS='^check/' selects jobs
@@ -38,7 +38,7 @@ test-long: ## the long tier, which takes hours and is resumable; JOBS='^check/' 
 api: ## update the list of exported names
 	$(GO) run ./internal/tools/lint/cmd/apilist >api/exported.txt
 
-race: ## run the quick tests under the race detector
+race: ## run the quick and the slow tests under the race detector
 	$(GO) test -race -short ./...
 
 lint: ## determinism and layering

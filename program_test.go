@@ -11,6 +11,7 @@ import (
 	"github.com/edgebft/edgebft"
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/abstract/zlight"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
@@ -60,6 +61,7 @@ func extendedProgram() edgebft.Program {
 
 // Scenarios select a program's extensions by name, like the built-in ones.
 func TestScenariosUseProgramExtensions(t *testing.T) {
+	testenv.Slow(t)
 	out, err := extendedProgram().Run(context.Background(), "{compose: [swift, {backup: {over: mine}}], workload: {app: bell, options: {tone: 5}}, topology: cellar, clients: 4, duration: 200ms}")
 	require.NoError(t, err)
 	r := out.Result

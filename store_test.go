@@ -15,6 +15,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/lab"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
 )
@@ -41,6 +42,7 @@ func checkStore(t *testing.T, apply func(*edgebft.Store, []byte) []byte, o lab.C
 }
 
 func TestStoreRunsOnEveryProtocol(t *testing.T) {
+	testenv.Slow(t)
 	registry := catalog.Protocols()
 	for _, name := range registry.Names() {
 		e, err := registry.Lookup(name)
@@ -52,6 +54,7 @@ func TestStoreRunsOnEveryProtocol(t *testing.T) {
 }
 
 func TestCheckReportsNondeterministicStoreApplications(t *testing.T) {
+	testenv.Slow(t)
 	for name, apply := range map[string]func(*edgebft.Store, []byte) []byte{
 		"result": func(*edgebft.Store, []byte) []byte { return fmt.Append(nil, rand.Uint64()) },
 		"value":  func(s *edgebft.Store, _ []byte) []byte { s.Put("k", fmt.Append(nil, rand.Uint64())); return nil },

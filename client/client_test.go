@@ -29,6 +29,7 @@ import (
 )
 
 func TestOperationsExecuteExactlyOnce(t *testing.T) {
+	testenv.Slow(t)
 	for _, protocol := range testenv.Sample(mainProtocols, 1) {
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()
@@ -106,6 +107,7 @@ func invokeDuring(t *testing.T, c *client.Client, action func()) int {
 }
 
 func TestErrorsTellWhetherAnOperationWasSent(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	cl := startCluster(t, "--workload counter --clients 1 --protocol outside")
 	outside := client.WithProtocols(customProtocol())

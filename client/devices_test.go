@@ -44,6 +44,7 @@ func runForProtocols(t *testing.T, protocol string, test func(t *testing.T, prot
 }
 
 func TestSignedRequestsGetDistinctAnswers(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	c := startCluster(t, "--workload tally --protocol xpaxos --cluster-version 5")
 	g := c.startGateway("")

@@ -67,6 +67,7 @@ func (g gateway) postUntilFinal(t *testing.T, key, op string) (response string) 
 }
 
 func TestGatewayKeysSurviveKill(t *testing.T) {
+	testenv.Slow(t)
 	for _, protocol := range testenv.Sample(mainProtocols, 1) {
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()

@@ -56,6 +56,7 @@ func (p *replayingProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestGetFreshRejectsStaleStates(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	c := startCluster(t, "--workload pairs --relays 1 --protocol chain")
 	relay, err := node.LoadNode(c.path("relay-0/node.yaml"))

@@ -17,6 +17,7 @@ import (
 // TestClockJumps moves one replica's wall clock forward and back by an hour or more under load. After each jump, that
 // replica must accept connections from a restarted peer.
 func TestClockJumps(t *testing.T) {
+	testenv.Slow(t)
 	// Use a long timeout, so that a busy test machine does not cause a view change.
 	c := newCluster(t, 4, map[string]int64{"view_change_timeout": int64(20 * time.Second)}, 8)
 	c.storageDir = t.TempDir()

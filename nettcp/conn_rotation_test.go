@@ -16,6 +16,7 @@ import (
 // Short-lived connections are rotated under load. Every request is answered and no message is lost, with or without
 // shaping.
 func TestConnectionRotationLosesNoMessages(t *testing.T) {
+	testenv.Slow(t)
 	for _, tc := range []struct {
 		name  string
 		shape *Path
@@ -63,6 +64,7 @@ func TestConnectionRotationLosesNoMessages(t *testing.T) {
 // If the dialling side never rotates a connection, the accepting side closes it, and service continues on a new
 // connection.
 func TestInboundConnectionsCloseAtMaxAge(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 4, nil, 4, 4)
 	for i := range c.n {
@@ -77,6 +79,7 @@ func TestInboundConnectionsCloseAtMaxAge(t *testing.T) {
 // Older releases lack controlFinal and omit the hello's flag byte. Connections to such releases cannot be rotated, so
 // they are closed and reopened. The protocol tolerates the resulting message loss.
 func TestConnectionsToOlderReleases(t *testing.T) {
+	testenv.Slow(t)
 	x := hello{versions: Versions{1, 1}, schemaHashes: []uint64{1}, supportsFinalFrame: true, isReplacement: true}
 	b := x.append(nil)[6:]
 	got, err := parseHello(b)

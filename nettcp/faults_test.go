@@ -251,6 +251,7 @@ func TestForgedRequestsDoNotDisturbTheirClient(t *testing.T) {
 
 // TestSlowFrames checks the timeouts for an incomplete frame and a missing hello.
 func TestSlowFrames(t *testing.T) {
+	testenv.Slow(t)
 	short := func(cfg *Config) {
 		cfg.Limits = Limits{Frame: 50 * time.Millisecond, Handshake: 500 * time.Millisecond}
 	}
@@ -304,6 +305,7 @@ func TestPendingHandshakesAreLimited(t *testing.T) {
 // TestPeerThatStopsReading checks that a client process that reads no replies is disconnected without affecting other
 // clients.
 func TestPeerThatStopsReading(t *testing.T) {
+	testenv.Slow(t)
 	c := newCluster(t, 4, nil, 1, 1)
 	log := c.captureLog()
 	for i := range 4 {

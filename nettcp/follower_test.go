@@ -300,6 +300,7 @@ func (e *epochCounter) Learn(proof []byte) {
 }
 
 func TestLeafWithoutRelaysLearnsEpochsFromReplicas(t *testing.T) {
+	testenv.Slow(t)
 	c := newRelayCluster(t)
 	var ahead, behind epochCounter
 	ahead.Store(3)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/nettcp/wal"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -21,6 +22,7 @@ func (idleNode) Timeout(protocols.Timer)                                        
 
 // TestProbe delays one of two lanes, and then the disk.
 func TestProbe(t *testing.T) {
+	testenv.Slow(t)
 	c := newCluster(t, 4, nil, 1)
 	c.storageDir = t.TempDir()
 	cfg := c.hostConfig(0)

@@ -198,6 +198,7 @@ func TestJitterIsDrawnPerMessage(t *testing.T) {
 }
 
 func TestShapedDelayKeepsItsQuantilesAtEveryRate(t *testing.T) {
+	testenv.Slow(t)
 	top, err := topology.Load("wifi-good")
 	require.NoError(t, err)
 	declared := top.Paths[0][0]
@@ -440,6 +441,7 @@ func (d *clientProcess) numFinished() int {
 // majority makes progress, after a view change if the primary is cut off. Once the partition heals, all replicas make
 // progress and every operation succeeds.
 func TestPartitions(t *testing.T) {
+	testenv.Slow(t)
 	client := protocols.FirstClient
 	for _, tc := range []struct {
 		name   string

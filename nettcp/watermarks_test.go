@@ -18,6 +18,7 @@ import (
 // TestWatermarksDetectLostRecords restarts a replica after data losses that it cannot detect locally. Its peers'
 // watermarks reveal the loss, and it restarts as a node that lost its disk.
 func TestWatermarksDetectLostRecords(t *testing.T) {
+	testenv.Slow(t)
 	for name, rollBack := range map[string]func(t *testing.T, s *Storage, copied string){
 		"an older copy of its directory": func(t *testing.T, s *Storage, copied string) {
 			require.NoError(t, os.RemoveAll(s.Dir))

@@ -193,6 +193,7 @@ func TestDevicesOutliveEachPortalAndReplica(t *testing.T) {
 
 // The simulator's messages must have the sizes of the exchanges between Go's HTTP client and a real portal.
 func TestSimulatedHTTPSizes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	f := &fleet{t: t}
 	g := newTestMarket(t, func(file *founding.File) { f.enrol(file, 100) }).startPortal(0)

@@ -122,6 +122,7 @@ func TestFollowingPortalServesReadsWhileItsUplinkIsDown(t *testing.T) {
 }
 
 func TestFollowingPortalReportsAFaultyFollower(t *testing.T) {
+	testenv.Slow(t)
 	skipIfShort(t)
 	t.Parallel()
 	w := newTestMarket(t, nil)

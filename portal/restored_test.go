@@ -26,6 +26,7 @@ import (
 // A marketplace restored from a backup keeps its accounts and balances. It rejects replays of transactions that were
 // signed for the old marketplace after the backup.
 func TestRestoredMarketplace(t *testing.T) {
+	testenv.Slow(t)
 	w := newTestMarket(t, nil)
 	here := w.startPortal(0)
 	alice := w.wallet("alice")

@@ -94,6 +94,7 @@ func (w *testMarket) deviceDescription(id market.ID) []byte {
 
 // A proof exposes a portal's false record, and a second portal exposes an omitted one. A withheld transaction expires.
 func TestByzantinePortalIsDetected(t *testing.T) {
+	testenv.Slow(t)
 	w := newTestMarket(t, nil)
 	honest, other := w.startPortal(0), w.startPortal(1)
 	ctx := context.Background()

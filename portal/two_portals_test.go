@@ -17,6 +17,7 @@ import (
 )
 
 func TestBatchThroughTwoPortalsTakesEffectOnce(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	f := &fleet{t: t}
 	w := newTestMarket(t, func(file *founding.File) { f.enrol(file, 8) })
@@ -41,6 +42,7 @@ func TestBatchThroughTwoPortalsTakesEffectOnce(t *testing.T) {
 }
 
 func TestClientBypassesAPortalThatForgesReceipts(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	f := &fleet{t: t}
 	g := newTestMarket(t, func(file *founding.File) { f.enrol(file, 1) }).startPortal(0)

@@ -122,6 +122,7 @@ func addSensors(t *testing.T, w *cluster.World, first protocols.NodeID, count in
 // The first f replicas ignore some devices. They serve 50 other devices per second, each of which sends only once
 // during the run. The replicas therefore appear to be working through a queue.
 func TestIgnoredDevicesAreServedWithinThirtySeconds(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		protocol string
 		attack   censor

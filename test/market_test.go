@@ -332,6 +332,7 @@ func TestTier2ThroughEveryProtocol(t *testing.T) {
 
 // A recorded log with real signatures produces the same root under every protocol and fault.
 func TestReplayUnderFaults(t *testing.T) {
+	testenv.Slow(t)
 	all := runReference(t, true)
 	log := all[slices.IndexFunc(all, func(r referenceRun) bool { return r.Name == "AC13" })]
 	step := func(comment string) uint64 { // returns the number of operations up to and including a step
@@ -366,7 +367,7 @@ func TestReplayUnderFaults(t *testing.T) {
 			name := fmt.Sprintf("replica %d is killed between the bond-mode close and the payment", r)
 			incidents = append(incidents, incident{name, script{faultAfterOps: closed, fault: crash(3*time.Second, false, r)}, r == 0, false})
 		}
-		// The quick test tier runs only one fault per protocol configuration, and a different one for each.
+		// Outside make test-all, run only one fault per protocol configuration, and a different one for each.
 		for _, incident := range testenv.Size(incidents[(i+1)%len(incidents):][:1], incidents) {
 			t.Run(sys.String()+", "+incident.name, func(t *testing.T) {
 				sc := incident.script

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/consensus/vouch"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
@@ -39,6 +40,7 @@ func steadyRequests(count int) (plan []cluster.Shift) {
 }
 
 func TestUndeliveredSlotDoesNotStallTheProvedAge(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		name     string
 		requests int

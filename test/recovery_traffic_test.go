@@ -10,6 +10,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/test/cluster"
@@ -18,6 +19,7 @@ import (
 // The leader crashes while one client process sends 500 requests per second. Hundreds of requests become overdue, and
 // the remaining devices still address the old leader. The number of probes must stay small nevertheless.
 func TestProbesAfterACrashDoNotGrowWithTheBacklog(t *testing.T) {
+	testenv.Slow(t)
 	for _, name := range []string{"pbft", "quorum", "chain", "rbft", "xpaxos"} {
 		t.Run(name, func(t *testing.T) {
 			entry, err := catalog.Protocols().Lookup(name)

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -53,6 +54,7 @@ func (e confirmWithholdingEnv) Multicast(to protocols.Group, m protocols.WireMes
 
 // The reader checks that the blocks have no gap and lead to the certified roots.
 func TestSpeculativeProtocolsCertifyAllRequests(t *testing.T) {
+	testenv.Slow(t)
 	forEachSpeculativeProtocol(t, func(t *testing.T, e protocols.Entry) {
 		restart := withCrash(20*time.Second, time.Second, protocols.Replicas(e.Replicas(1))...)
 		for _, c := range []struct {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
@@ -135,6 +136,7 @@ func countSamples(o outcome) (done, rejected int, classes map[string]int) {
 }
 
 func TestMarketOverPBFT(t *testing.T) {
+	testenv.Slow(t)
 	s := workloads.Spec{
 		App: "market", Kind: workloads.Open, Arrivals: arrival.Config{Kind: arrival.Poisson, Rate: 400 * arrival.PerSecond},
 		Keys: 200, Zipf: 990, Timeout: 5 * time.Second, Options: map[string]int64{"tick": 100e6},

@@ -146,6 +146,7 @@ func TestBackupNeedsSignedState(t *testing.T) {
 // Clusters from earlier releases have no backup identity. A backup then uses the load generator's identity, which works
 // only while no load is running.
 func TestBackupOfAnEarlierCluster(t *testing.T) {
+	testenv.Slow(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}

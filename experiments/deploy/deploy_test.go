@@ -271,6 +271,7 @@ func TestInitRejectsExistingCluster(t *testing.T) {
 
 // Up fails at once if a replica's address is in use, although a standalone daemon would retry forever.
 func TestUpReportsAddressInUse(t *testing.T) {
+	testenv.Slow(t)
 	c := newCluster(t, "never")
 	program := buildDaemon(t)
 	ln, err := net.Listen("tcp", c.Replicas[2].Address)

@@ -196,6 +196,7 @@ func (d *portalClient) awaitCertificate(applied uint64) smr.Certificate {
 
 // A portal receives every block over TCP and reaches the certified state, even if it starts late.
 func TestPortalsReadBlocks(t *testing.T) {
+	testenv.Slow(t)
 	for _, protocol := range []string{"pbft", "rbft"} {
 		t.Run(protocol, func(t *testing.T) {
 			x := newGenesisCluster(t, "protocol="+protocol)

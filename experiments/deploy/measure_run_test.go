@@ -46,6 +46,7 @@ func discardLogger() *slog.Logger { return slog.New(slog.NewTextHandler(io.Disca
 
 // TestRun runs one scenario on real processes and checks every part of the result.
 func TestRun(t *testing.T) {
+	testenv.Slow(t)
 	var (
 		s   *scenario.Scenario
 		out *result.Outcome

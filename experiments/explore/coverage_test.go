@@ -7,10 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
 func TestDefaultMixDrawsEveryPairOfFeatures(t *testing.T) {
+	testenv.Slow(t)
 	for _, protocol := range timelyProtocols {
 		sp, err := NewSpace(simCatalog(), protocol)
 		require.NoError(t, err)

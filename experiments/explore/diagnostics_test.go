@@ -19,6 +19,7 @@ type recordFunc func(*netsim.Record)
 func (f recordFunc) Record(r *netsim.Record) { f(r) }
 
 func TestTracingChangesNoSchedule(t *testing.T) {
+	testenv.Slow(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}

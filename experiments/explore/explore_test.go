@@ -13,6 +13,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
 )
@@ -73,6 +74,7 @@ type fakeRunner func(s *scenario.Scenario) (Outcome, error)
 func (f fakeRunner) Run(s *scenario.Scenario) (Outcome, error) { return f(s) }
 
 func TestDrawStaysWithinTheFaultModel(t *testing.T) {
+	testenv.Slow(t)
 	for _, protocol := range []string{"bft", "fast-bft", "cft", "xft"} {
 		t.Run(protocol, func(t *testing.T) {
 			sp := newSpace(t, protocol)

@@ -50,6 +50,7 @@ func requireFollowing(t *testing.T, x *simulation) {
 // Followers catch up by state transfer if the blocks that they missed are gone. The validators restart too, so that
 // their source agents lose those blocks. The ledger is idle when the followers return.
 func TestAllFollowersReturnAfterTheirBlocksArePruned(t *testing.T) {
+	testenv.Slow(t)
 	for _, protocol := range followedProtocols {
 		t.Run(protocol, func(t *testing.T) {
 			replicas := "0, 1, 2"
@@ -159,6 +160,7 @@ func TestFollowerSchedulesDrawEveryFaultAndReplay(t *testing.T) {
 }
 
 func TestFollowersTolerateRandomSchedules(t *testing.T) {
+	testenv.Slow(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}

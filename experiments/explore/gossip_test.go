@@ -15,6 +15,7 @@ import (
 
 // Gossip schedules round-trip through JSON, and cover every kind of fault and attack.
 func TestSchedulesOfTheGossip(t *testing.T) {
+	testenv.Slow(t)
 	c := simCatalog()
 	sp, err := NewSpace(c, "pag")
 	require.NoError(t, err)

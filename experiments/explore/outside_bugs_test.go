@@ -31,6 +31,7 @@ func firstViolation(t *testing.T, bug string, seeds int, strategies ...string) O
 }
 
 func TestFindsBugsOfAnOutsideProtocol(t *testing.T) {
+	testenv.Slow(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}

@@ -13,6 +13,7 @@ import (
 
 // Reconfigurations violate no invariant in random schedules with Byzantine replicas, crashes and partitions.
 func TestMembersChangeInRandomSchedules(t *testing.T) {
+	testenv.Slow(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
@@ -49,7 +50,7 @@ func TestReconfigurationUnderConcurrentFaults(t *testing.T) {
 }
 
 // runReconfigurationCases runs the cases for one protocol. shortTimeout is an override that causes early view changes,
-// and sample is the number of cases in the quick tests.
+// and sample is the number of cases that run outside make test-all.
 func runReconfigurationCases(t *testing.T, sample int, shortTimeout string, protocol ...string) {
 	const members = "{changes: [{at: 20ms, join: [4], leave: [0]}]}"
 	const long = "window.measure=16s"

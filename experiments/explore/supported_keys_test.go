@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
@@ -16,6 +17,7 @@ import (
 
 // A key that exploration would ignore causes an error that names it. All other scenarios run.
 func TestUnsupportedScenarioKeysAreRejected(t *testing.T) {
+	testenv.Slow(t)
 	c := simCatalog()
 	c.Apps[0].Options = []protocols.Option{{Name: "work", Max: 100}}
 	c.Apps[1].Classes = []string{"get", "put"}

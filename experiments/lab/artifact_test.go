@@ -16,6 +16,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
@@ -43,6 +44,7 @@ func TestArtifactOfASuiteWithoutFigures(t *testing.T) {
 // Following the artifact page reproduces the results byte for byte, even after the suite's input files are deleted.
 // Reproducing one claim runs only the cells that it needs.
 func TestArtifactInstructionsReproduceResults(t *testing.T) {
+	testenv.Slow(t)
 	text := strings.Replace(strings.Replace(tinySuite, "{protocol", "{costs: ./pi.yaml, protocol", 1), "figures: [{kind: tput-latency}]\n", "", 1) + `question: is two more than one?
 matrix: {variant: {one: {clients: 1}, two: {clients: 2}, three: {clients: 3}}, seed: {count: 2}}
 figures: [{kind: bars, name: speed, by: variant, y: throughput, title: "Throughput | by clients"}]

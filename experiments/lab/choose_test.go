@@ -13,11 +13,13 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // With three nodes and cross-fault tolerance, only XPaxos fits, and the written scenario is valid. An unreachable
 // latency limit is rejected with a suggestion of a feasible limit.
 func TestChoose(t *testing.T) {
+	testenv.Slow(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 const comparedSuite = `suite: compared
@@ -48,6 +49,7 @@ func copyStoreWithChange(t *testing.T, from, name string, change func(m *store.M
 }
 
 func TestCompare(t *testing.T) {
+	testenv.Slow(t)
 	_, o := tempSuite(t, "compared.yaml", comparedSuite)
 	o.NoFigures = true
 	w, out := newCapturingIO()

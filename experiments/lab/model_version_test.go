@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 func TestModelVersionIdentifiesSimulatedAndShapedCells(t *testing.T) {
@@ -60,6 +61,7 @@ func copyAsModelVersion1(t *testing.T, from string) *store.Store {
 }
 
 func TestOlderModelKeepsSharedCellsAndSearches(t *testing.T) {
+	testenv.Slow(t)
 	w, _ := newCapturingIO()
 	_, o := tempSuite(t, "tiny.yaml", tinySuite+`auto: {from: 1k/s, to: 2k/s}
 runs:

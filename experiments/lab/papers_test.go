@@ -70,6 +70,7 @@ func TestSweepOfAllSuitesPrintsEstimate(t *testing.T) {
 }
 
 func TestReproduceTellsKnownDifferencesFromNewOnes(t *testing.T) {
+	testenv.Slow(t)
 	w, out := newCapturingIO()
 	err := Papers(t.Context(), w, PapersOptions{IDs: []string{"pag:disclosure"}, Results: t.TempDir()})
 	require.Equal(t, exit.Liveness, exit.Code(err))

@@ -14,9 +14,11 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/forecast"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 func TestSweepEstimatesPendingCellsAndStopsThemAtTheLimit(t *testing.T) {
+	testenv.Slow(t)
 	_, o := tempSuite(t, "long.yaml", `suite: long
 cell_limit: 10ms
 base: {protocol: pbft, clients: 4, window: {warmup: 0s, measure: 1h}}

@@ -17,6 +17,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
@@ -57,6 +58,7 @@ func TestSweepMeasuresTheSizesThatFitAndSimulatesAll(t *testing.T) {
 }
 
 func TestCalibrationSetsTimeoutsAndBelongsToItsMachines(t *testing.T) {
+	testenv.Slow(t)
 	t.Chdir(t.TempDir())
 	bin := t.TempDir()
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))

@@ -18,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
@@ -134,6 +135,7 @@ func TestInvalidFlagsAndDryRunsCreateNoFiles(t *testing.T) {
 
 // Repeating a finished sweep regenerates the figures and the report only if a file is missing or the results changed.
 func TestFiguresAreDrawnWhenSomethingChanged(t *testing.T) {
+	testenv.Slow(t)
 	_, o := tempSuite(t, "tiny.yaml", tinySuite)
 	w, out := newCapturingIO()
 	results := filepath.Join(o.Results, "tiny")
@@ -276,6 +278,7 @@ func TestMergedResultsAreComplete(t *testing.T) {
 // Results can be drawn and replayed when the files that the suite names have changed or
 // are gone, and no figure loses its points.
 func TestResultsOutliveTheirFiles(t *testing.T) {
+	testenv.Slow(t)
 	onPi := strings.NewReplacer("{protocol", "{costs: ./pi.yaml, protocol", "measure: 50ms", "measure: 500ms")
 	dir, o := tempSuite(t, "edge.yaml", onPi.Replace(tinySuite))
 	pi, err := profile.Load("pi4")

@@ -14,10 +14,12 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/tune"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
 func TestShardLeavesLockedTuningRunsToTheirOwner(t *testing.T) {
+	testenv.Slow(t)
 	o := tunedSuite(t)
 	o.Shard = "0/2"
 	runs := store.At(filepath.Join(o.Results, "small-tuning"))

@@ -37,6 +37,7 @@ figures: [{kind: tput-latency}]
 }
 
 func TestSweepAppliesAndReportsTunedSettings(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Unix(t, "symbolic links")
 	o := tunedSuite(t)
 	dry := o
@@ -73,6 +74,7 @@ func TestSweepAppliesAndReportsTunedSettings(t *testing.T) {
 }
 
 func TestRealProcessesAndTheirTwinShareTunedSettings(t *testing.T) {
+	testenv.Slow(t)
 	o := tunedSuite(t)
 	o.Mode = "local"
 	w, _ := newCapturingIO()
@@ -117,6 +119,7 @@ func (s *sweepInterrupter) Write(p []byte) (int, error) {
 }
 
 func TestInterruptedTuningGivesTheSameBytesAndPassesCheck(t *testing.T) {
+	testenv.Slow(t)
 	w, out := newCapturingIO()
 	w.JSON = true
 	whole, parts := tunedSuite(t), tunedSuite(t)

@@ -135,6 +135,7 @@ func (s *followerCluster) query(q []byte) (a followhost.Answer) {
 }
 
 func TestLeafProvesReadsAndKeepsItsStateOnDisk(t *testing.T) {
+	testenv.Slow(t)
 	s := newSite(t, nil, "rbft", "market")
 	stopRelay, stopLeaf := s.startCluster(), s.startLeaf()
 	require.NotEqual(t, market.OK, market.CodeOf(s.post("/v1/invoke", []byte("ordered, and then rejected"))))
@@ -195,6 +196,7 @@ func notesProgram(initial string) *catalog.Own {
 }
 
 func TestFollowersRunAProgramsOwnApplication(t *testing.T) {
+	testenv.Slow(t)
 	s := newSite(t, notesProgram(""), "xpaxos", "notes")
 	s.startCluster()
 	s.startLeaf()

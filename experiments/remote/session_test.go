@@ -12,9 +12,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 func TestSessionCleansUpWithoutHeartbeats(t *testing.T) {
+	testenv.Slow(t)
 	dir := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", sessionScript, "sh", "1", dir)
 	// Keep stdin open but silent, as if the controlling machine had lost its link.

@@ -13,6 +13,7 @@ import (
 
 // One replica corrupts its messages, which real and modelled aggregate signatures detect at different points.
 func TestRealAndModelledAggregateSignaturesGiveSameTrace(t *testing.T) {
+	testenv.Slow(t)
 	const text = "{protocol: kauri, n: 4, clients: 1, options: {votes: bls, gather: 2ms}, window: {warmup: 0s, measure: 40ms, cooldown: 0s}, adversaries: [{nodes: [3], attack: mutate}], crypto: %s}"
 	modelled, real := simulate(t, fmt.Sprintf(text, "modelled"), Options{}).Result, simulate(t, fmt.Sprintf(text, "real"), Options{}).Result
 	require.Positive(t, real.Committed)

@@ -16,6 +16,7 @@ import (
 )
 
 func TestMarketplaceFitsTheChannelWithDefaults(t *testing.T) {
+	testenv.Slow(t)
 	var cases []string
 	for _, top := range []string{"site-2.4ghz", "site-5ghz", "site-wired"} {
 		for _, protocol := range []string{"quorum", "chain", "rbft", "xpaxos", "pbft"} {
@@ -67,6 +68,7 @@ func TestScenariosMustFitTheChannel(t *testing.T) {
 }
 
 func TestRunWarnsIfClientHostsAreTheLimit(t *testing.T) {
+	testenv.Slow(t)
 	for keys, want := range map[string]string{
 		"topology: t2-metro, client_hosts: 2": "of the client hosts limit the load",
 		"topology: t1-site, client_hosts: 1":  "the TCP connections of the client hosts",
@@ -104,6 +106,7 @@ func TestOverloadDoesNotCollapseAChannel(t *testing.T) {
 // Quorum must switch to its Backup instance without a timeout, even if the replicas' histories have diverged. Each
 // history then contains different clients, so the switch cannot rely only on the clients in those histories.
 func TestQuorumSwitchesWithoutTimeoutsAfterDiverging(t *testing.T) {
+	testenv.Slow(t)
 	r := simulate(t, `{protocol: quorum, topology: site-2.4ghz, clients: 8192, client_hosts: 16,
   window: {warmup: 0s, measure: 6s, cooldown: 0s}, checks: {linearizability: false, liveness: false, liveness_bound: 1ms}}`, Options{}).Result
 	require.Greater(t, r.Committed, int64(1000))

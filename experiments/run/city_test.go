@@ -9,11 +9,13 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // In the quick profile of the suite city-day, every transaction class occurs, the ledger rejects nothing, and money is
 // conserved.
 func TestCityDay(t *testing.T) {
+	testenv.Slow(t)
 	if testing.Short() {
 		t.Skip("long, and starts no goroutine")
 	}

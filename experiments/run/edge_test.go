@@ -17,12 +17,13 @@ import (
 // Every complete simulator protocol answers requests with default options on every edge topology, from t1-site to
 // t8-hierarchical.
 func TestEveryProtocolRunsOnEveryEdgeTopology(t *testing.T) {
+	testenv.Slow(t)
 	registry := catalog.Protocols()
 	topologies := []string{"t1-site", "t2-metro", "t3-edge-cloud", "t4-geo", "t5-xft", "t6-scale", "t7-heterogeneous", "t8-hierarchical"}
 	for i, topology := range topologies {
 		for j, name := range registry.Names() {
 			if !testenv.All() && i != j%len(topologies) {
-				continue // the quick tests run one topology per protocol
+				continue // outside make test-all, run one topology per protocol
 			}
 			e, err := registry.Lookup(name)
 			require.NoError(t, err)

@@ -38,6 +38,7 @@ func runFollowers(t *testing.T, overrides ...string) (*run, *result.Outcome) {
 var fullDelivery = result.Delivery{Mean: 1e6, Least: 1e6}
 
 func TestFollowersReceiveEveryBlock(t *testing.T) {
+	testenv.Slow(t)
 	for _, overrides := range []string{
 		"protocol=quorum clients=1", "protocol=chain", "protocol=rbft", "protocol=xpaxos",
 		"protocol=chain options={}", "gossip.way=push", "wire=true",
@@ -69,6 +70,7 @@ func TestFollowerDefaults(t *testing.T) {
 }
 
 func TestFollowersReceiveCoalescedMarketplaceBlocks(t *testing.T) {
+	testenv.Slow(t)
 	_, out := runFollowers(t, "options={}", "workload={app: market}", "clients=32", "topology=lan-10ms",
 		"gossip.nodes=1", "gossip.leaves=64", "gossip.round=20ms", "window={warmup: 1s, measure: 1s}")
 	require.Equal(t, fullDelivery, out.Result.Gossip.Delivery)
@@ -78,6 +80,7 @@ func TestFollowersReceiveCoalescedMarketplaceBlocks(t *testing.T) {
 // Quorum creates one block per request. Followers must receive every block without a state transfer, even if more
 // blocks become final at once than the option "certificates" retains.
 func TestFollowersReceiveBurstsOfQuorumBlocks(t *testing.T) {
+	testenv.Slow(t)
 	_, out := runFollowers(t, "protocol=quorum", "options={certificates: 32}", "workload={app: kv}", "clients=64",
 		"client_hosts=1", "topology=lan-10ms", "gossip.nodes=1", "gossip.leaves=1", "gossip.round=20ms",
 		"window={warmup: 500ms, measure: 500ms}")
@@ -87,6 +90,7 @@ func TestFollowersReceiveBurstsOfQuorumBlocks(t *testing.T) {
 }
 
 func TestQuorumYieldsToItsBackupWhenBlocksNeedBatches(t *testing.T) {
+	testenv.Slow(t)
 	for clients, switches := range map[string]int{"8": 0, "64": 1} {
 		_, out := runFollowers(t, "protocol=quorum", "options={}", "workload={app: market}", "clients="+clients,
 			"client_hosts=1", "topology=lan-10ms", "gossip.nodes=1", "gossip.leaves=1", "gossip.round=20ms",
@@ -100,6 +104,7 @@ func TestQuorumYieldsToItsBackupWhenBlocksNeedBatches(t *testing.T) {
 }
 
 func TestValidatorUploadGrowsOnlyWithDirectDownload(t *testing.T) {
+	testenv.Slow(t)
 	growth := func(way string) float64 {
 		_, few := runFollowers(t, "gossip.way="+way, "gossip.leaves=20")
 		_, many := runFollowers(t, "gossip.way="+way, "gossip.leaves=200")
@@ -192,6 +197,7 @@ func TestSharedExecutionChargesWhatARelayPays(t *testing.T) {
 }
 
 func TestRootsOfTheStoreAreCharged(t *testing.T) {
+	testenv.Slow(t)
 	for _, overrides := range []string{"protocol=chain", "protocol=quorum", "protocol=rbft", "protocol=xpaxos gossip.leaves=64"} {
 		stats := func(keys int) netsim.Stats {
 			x, _ := runFollowers(t, strings.Fields(fmt.Sprint("workload.app=store-puts clients=1 gossip.nodes=1 ",
@@ -213,6 +219,7 @@ func TestRootsOfTheStoreAreCharged(t *testing.T) {
 // A restarted relay retains no old blocks, so a leaf that lost its disk needs a state transfer from the relay. The
 // relay must take the snapshot in the background only if the state is large.
 func TestRelayServesALargeStateFromTheBackground(t *testing.T) {
+	testenv.Slow(t)
 	for keys, background := range map[int]bool{1000: false, 12_000: true} {
 		x, _ := runFollowers(t, "workload.app=store-puts", fmt.Sprint("workload.keys=", keys),
 			"gossip.nodes=1", "gossip.leaves=1", "window.measure=6s",

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // simulateEdgeGateways runs a scenario whose small batches fill a gateway's window, and requires that all checks pass.
@@ -65,6 +66,7 @@ func TestEdgeGatewaysFailOver(t *testing.T) {
 
 // Packing saves bytes on the network, but the ledger executes the same transactions.
 func TestPackingSavesBytesButNotExecution(t *testing.T) {
+	testenv.Slow(t)
 	run := func(edge bool) *result.Result {
 		return simulate(t, fmt.Sprintf(`{protocol: quorum, topology: site-wired, clients: 24, duration: 1s,
 			workload: {app: savs}, gateways: {count: 1}, options: {edge: %t}}`, edge), Options{}).Result

@@ -10,10 +10,12 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // Devices get replies despite any fault of one gateway, and the ledger executes each transaction once.
 func TestGateways(t *testing.T) {
+	testenv.Slow(t)
 	const base = `{protocol: pbft, topology: lan, clients: 12, workload: {app: kv}, duration: 1500ms, gateways: {count: 3, delay: 5ms, patience: 200ms`
 	const anchored = `{protocol: pbft, topology: lan, clients: 12, duration: 1500ms, gateways: {count: 3, mode: anchored, delay: 5ms, patience: 200ms`
 	for _, x := range []struct {

@@ -16,6 +16,7 @@ import (
 // Edge nodes follow the committee's ledger despite one faulty validator. Every honest node receives each block by the
 // deadline and reaches the same state, and free riders are excluded through consensus.
 func TestGossipOfBlocks(t *testing.T) {
+	testenv.Slow(t)
 	const base = `{protocol: pbft, f: 1, duration: 4s, workload: {app: market, kind: open, rate: 100/s}, options: {block: 25},
 		gossip: {content: blocks, nodes: 30, free_riders: 20%}`
 	for _, x := range []struct {

@@ -54,6 +54,7 @@ func TestGossip(t *testing.T) {
 
 // Deviating and crashed members are detected, no correct member is convicted, and the remaining members continue.
 func TestGossipDetectsFaultyMembers(t *testing.T) {
+	testenv.Slow(t)
 	cases := []struct {
 		name, text string
 		want       result.Verdicts
@@ -114,6 +115,7 @@ func TestGossipDetectsFaultyMembers(t *testing.T) {
 
 // Equal seeds give identical encoded results.
 func TestGossipIsReproducible(t *testing.T) {
+	testenv.Slow(t)
 	run := func(seed string) []byte {
 		r := simulate(t, smallGossip+`, free_riders: 5%}, transport: datagram, loss: 1%, seed: `+seed+`}`, Options{}).Result
 		b, err := r.WithoutWallTimes().Encode()

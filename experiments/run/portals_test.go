@@ -41,6 +41,7 @@ func simulatePortals(t *testing.T, set ...string) *result.Result {
 }
 
 func TestBundlesRaiseThePortalsGoodput(t *testing.T) {
+	testenv.Slow(t)
 	for _, protocol := range testenv.Sample(portalProtocols, 1) {
 		set := []string{"protocol=" + protocol, "workload={app: savs, options: {start: steady}}", "clients=1024"}
 		bundled, single := simulatePortals(t, set...), simulatePortals(t, append(set, "gateways.mode=portal-unbundled")...)
@@ -49,6 +50,7 @@ func TestBundlesRaiseThePortalsGoodput(t *testing.T) {
 }
 
 func TestQuorumNeverAbortsBehindOneActivePortal(t *testing.T) {
+	testenv.Slow(t)
 	for name, set := range map[string][]string{
 		"on a replica's board": {"gateways.place=replicas", "gateways.batch=1"},
 		"with standbys":        {"gateways.count=3", "workload.think=2s", "window.measure=8s"},
@@ -70,6 +72,7 @@ func TestQuorumReturnsAfterAReplicaAndItsPortalRestart(t *testing.T) {
 }
 
 func TestPortalIsServedAcrossAReplicasRestart(t *testing.T) {
+	testenv.Slow(t)
 	for _, protocol := range portalProtocols {
 		t.Run(protocol, func(t *testing.T) {
 			r := simulatePortals(t, "protocol="+protocol, "clients=32", "client_hosts=2", "workload.keys=32",
@@ -102,6 +105,7 @@ func (tap *portalTap) Node(_ int, n protocols.Node) protocols.Node {
 
 // The checker reports any queue or table of the portal or a replica that exceeds its bound.
 func TestOverloadedPortalStaysBoundedAndKeepsLedgerTime(t *testing.T) {
+	testenv.Slow(t)
 	const rate, seconds = 14_000, 4
 	for _, protocol := range testenv.Sample(portalProtocols, 1) {
 		t.Run(protocol, func(t *testing.T) {

@@ -198,6 +198,7 @@ func TestHostsHaveTheProfilesOfTheirPlaces(t *testing.T) {
 // A run with a fully busy resource is saturated but valid, for any window length and number of cores. A run that is
 // limited by too few clients while its cores are mostly idle is invalid.
 func TestSaturatedResourceKeepsRunValid(t *testing.T) {
+	testenv.Slow(t)
 	const text = "{protocol: pbft, duration: 100ms, workload: {kind: open, timeout: 1s, rate: "
 	for name, c := range map[string]struct {
 		text  string
@@ -210,7 +211,7 @@ func TestSaturatedResourceKeepsRunValid(t *testing.T) {
 		"few clients": {text + "20k/s}, clients: 2, cores: 8, costs: pi4, options: {log: false}}", false},
 	} {
 		if !testenv.All() && c.bound && name != "lane" {
-			continue // the quick tests run one case of each outcome
+			continue // outside make test-all, run one case of each outcome
 		}
 		r := simulate(t, c.text, Options{}).Result
 		require.Equal(t, c.bound, r.Validity.BottleneckPermille >= 900, "%s: %d", name, r.Validity.BottleneckPermille)

@@ -40,6 +40,7 @@ func TestSteadyStartInAnOpenLoopWithACrash(t *testing.T) {
 // The cluster has no quorum for a minute, during which thousands of arrivals queue behind the waiting clients.
 // Afterwards, no transaction may be rejected or expire.
 func TestSteadyStartOutlastsAnOutage(t *testing.T) {
+	testenv.Slow(t)
 	r := simulate(t, "{protocol: pbft, costs: pi4, clients: 800, window: {warmup: 0s, measure: 70s}, "+
 		"workload: {app: auctions, kind: open, rate: 100/s, timeout: 1h, options: {start: steady}}, "+
 		"checks: {linearizability: false}, faults: [{kind: crash, nodes: [0, 1], at: 1s, for: 60s}]}", Options{}).Result

@@ -219,6 +219,7 @@ func sweepOnSmallDisk(cfg Config) error {
 // A sweep is killed with SIGKILL ten times at random points, and resumed. The index and the summaries must be byte for
 // byte the same as without interruptions.
 func TestKilledSweepsResumeToTheSameIndex(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Unix(t, "signals")
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")

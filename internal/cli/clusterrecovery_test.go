@@ -167,6 +167,7 @@ func TestReplacedValidatorKeepsItsAccountInARestore(t *testing.T) {
 }
 
 func TestNewEpochDoesNotBeginWithADeadLeader(t *testing.T) {
+	testenv.Slow(t)
 	out, err := testenv.Command(t, binary(t), "sim", "--protocol", "pbft", "--clients", "2", "--json",
 		"--set", "workload={app: kv, kind: closed, think: 200ms}", "--set", "window={warmup: 6s, measure: 14s}",
 		"--set", "faults=[{kind: crash, nodes: [0], at: 2s}]", "--set", "membership={changes: [{at: 10s, join: [4], leave: [3]}]}").Output()

@@ -127,6 +127,7 @@ func promQLExpressions(t *testing.T) (list []string) {
 
 // A cluster under load is watched from the terminal and by the real Prometheus.
 func TestWatch(t *testing.T) {
+	testenv.Slow(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}

@@ -112,6 +112,7 @@ func TestSimIsReproducible(t *testing.T) {
 // A sweep records its results and writes the figures and the report. A second sweep runs nothing, and a recorded cell
 // replays to the same trace.
 func TestSweepAndReplay(t *testing.T) {
+	testenv.Slow(t)
 	edgebft := binary(t)
 	dir := t.TempDir()
 	suite := filepath.Join(dir, "tiny.yaml")
@@ -149,6 +150,7 @@ matrix: {f: [1, 2], seed: {count: 2}}
 // reproduces it. TestExitCodesAndMessages covers code 2, and TestInterruptedSweep covers 130. Code 6 needs a run that
 // itself fails, as in the tests of package sweep.
 func TestExitCodesOfRuns(t *testing.T) {
+	testenv.Slow(t)
 	edgebft, dir := binary(t), t.TempDir()
 	run := func(args ...string) (code int, stdout, stderr string) {
 		cmd := testenv.Command(t, edgebft, args...)

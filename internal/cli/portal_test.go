@@ -20,6 +20,7 @@ import (
 
 // Several parties create a genesis without sharing private keys, and the cluster directory contains none of their keys.
 func TestMultiPartyGenesis(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Unix(t, "the cluster and portal commands")
 	edgebft, dir := binary(t), t.TempDir()
 	run := func(code int, args ...string) string {

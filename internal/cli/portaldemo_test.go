@@ -25,6 +25,7 @@ import (
 
 // One command starts a marketplace with devices. It exits when interrupted, and resumes when rerun.
 func TestDemo(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Unix(t, "real replicas")
 	edgebft, dir := binary(t), t.TempDir()
 	applied := ""

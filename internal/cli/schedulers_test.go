@@ -78,6 +78,7 @@ type kubernetesJob struct {
 // The Indexed Job passes valid flags, runs one shard per pod, and skips retries for exactly the exit codes that a retry
 // cannot change.
 func TestKubernetesJob(t *testing.T) {
+	testenv.Slow(t)
 	text, err := os.ReadFile("../../deploy/kubernetes/sweep.yaml")
 	require.NoError(t, err)
 	var job kubernetesJob

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
@@ -63,6 +64,7 @@ func filesOf(t *testing.T, dir, suffix string) []string {
 
 // States of various sizes are logged, survive two restarts, and are then superseded.
 func TestStates(t *testing.T) {
+	testenv.Slow(t)
 	for _, policy := range []Policy{Always, Never, Drill} {
 		for i, size := range []int{0, 1, chunkSize - 1, chunkSize, chunkSize + 1, 3*chunkSize + 12345} {
 			t.Run(fmt.Sprintf("%s/%d", policy, size), func(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/portal/internal/api"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
 	"github.com/edgebft/edgebft/protocols"
@@ -52,6 +53,7 @@ func startPortal(t *testing.T, middleware func(http.Handler) http.Handler) (*Cli
 // Two programs use one account concurrently, over a connection that loses requests and responses. Each transaction
 // executes exactly once.
 func TestSendExecutesOnceDespiteMessageLoss(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	var mu sync.Mutex
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -206,6 +208,7 @@ func TestFees(t *testing.T) {
 
 // No event is missed when connections break, even in the middle of an event.
 func TestEventsResumeAfterDisconnects(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const one = ": connected\n\nevent: transferred\nid: 1.0\ndata: {"
 	lengths := []int{len(one) - 10, len(one) - 7, len(one), 3 * len(one), 400}
@@ -310,6 +313,7 @@ func TestCheckerAcceptsOnlyCertifiedRecords(t *testing.T) {
 
 // Compare terminates whatever pages a portal returns.
 func TestCompareTerminatesWithByzantinePortal(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	model := func(n int) string { return fmt.Sprintf("%032x", n) }
 	for name, c := range map[string]struct {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -24,6 +25,7 @@ func serve(t *testing.T, h http.HandlerFunc) string {
 
 // The first portal fails after it has submitted a transfer, while the client waits for the transfer's event.
 func TestFailover(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, fail := range map[string]http.HandlerFunc{
 		"crash":       func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },

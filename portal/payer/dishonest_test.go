@@ -89,6 +89,7 @@ func (m *mockDevice) claimableTotal() (total int) {
 }
 
 func TestDishonestDeviceGetsAtMostTheLimits(t *testing.T) {
+	testenv.Slow(t)
 	for name, b := range map[string]behaviour{
 		"keeps refused promises":     (*mockDevice).demandPayment,
 		"reports channels as closed": (*mockDevice).reportClosed,

@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/test/cluster"
@@ -25,6 +26,7 @@ func twoClientPlan() []cluster.Shift {
 }
 
 func TestDivergedClusterReportsItAndResumesAfterTheFix(t *testing.T) {
+	testenv.Slow(t)
 	for name, b := range map[string]bug{
 		"states":  func(r protocols.NodeID, sum *int) string { *sum += 1 + int(r); return "ok" },
 		"results": func(r protocols.NodeID, _ *int) string { return fmt.Sprint(r) },
@@ -52,6 +54,7 @@ func TestDivergedClusterReportsItAndResumesAfterTheFix(t *testing.T) {
 }
 
 func TestOneDivergedReplicaReportsItAndFetchesTheState(t *testing.T) {
+	testenv.Slow(t)
 	forEachProtocol(t, func(t *testing.T, e protocols.Entry) {
 		for _, faulty := range protocols.Replicas(e.Replicas(1)) {
 			t.Run(fmt.Sprint(faulty), func(t *testing.T) {

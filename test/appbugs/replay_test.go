@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/protocols/raft"
@@ -22,6 +23,7 @@ func baselines() []protocols.Entry {
 }
 
 func TestReplicaRefusesAReplayThatDiffersFromItsCheckpoint(t *testing.T) {
+	testenv.Slow(t)
 	forEachProtocol(t, func(t *testing.T, e protocols.Entry) {
 		for _, clients := range []int{1, 3} { // with 3 clients, contention keeps Quorum in its Backup instance
 			w := newWorld(t, cluster.Setup{Entry: e, Clients: clients, PerClient: 300}, nil)
@@ -66,6 +68,7 @@ func TestResultThatQuotesAPanicKeepsItsEffect(t *testing.T) {
 // A replica that missed the application's panic has no record of it. After the fix, the replica either receives a later
 // state, or executes the operation and reports the difference.
 func TestReplicaThatMissedAPanicConvergesAfterTheFix(t *testing.T) {
+	testenv.Slow(t)
 	forEachProtocol(t, func(t *testing.T, e protocols.Entry) {
 		for _, late := range []protocols.NodeID{0, 2} {
 			for _, lostDisk := range []bool{false, true} {

@@ -84,6 +84,7 @@ func mainProtocols() []protocols.Entry {
 }
 
 func TestLargeBundlesStayBoundedThroughCrashAndRestart(t *testing.T) {
+	testenv.Slow(t)
 	for _, e := range append(mainProtocols(), pbft.Protocol()) {
 		t.Run(e.Name, func(t *testing.T) { runLargeBundles(t, e, map[string]int64{}) })
 	}

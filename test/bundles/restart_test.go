@@ -14,6 +14,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/app/batcher"
 	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
@@ -270,6 +271,7 @@ func BenchmarkRestart(b *testing.B) {
 // One checkpoint interval holds slightly fewer transactions than snapshot_every. The snapshot must not be postponed by
 // a whole further interval.
 func TestBundlesDoNotDelayASnapshotByAnInterval(t *testing.T) {
+	testenv.Slow(t)
 	const interval, snapshotEvery = 24, 24*devices/batcher.WindowSize + 100
 	for _, e := range mainProtocols() {
 		t.Run(e.Name, func(t *testing.T) {

@@ -25,6 +25,7 @@ import (
 // TestResults opens the results that earlier releases recorded. Regenerated figures and reports must have the same
 // numbers.
 func TestResults(t *testing.T) {
+	testenv.Slow(t)
 	forEachGoldenFile(t, "results/store.tar.zst", func(t *testing.T, archive string) {
 		t.Parallel()
 		dir := filepath.Join(unpack(t, archive), "store")
@@ -91,6 +92,7 @@ func recordedModelVersion(index []map[string]string) string {
 // TestResumeWithNewModel resumes, in two steps, a sweep recorded with an earlier model version. The results of both
 // versions stay usable and separate.
 func TestResumeWithNewModel(t *testing.T) {
+	testenv.Slow(t)
 	forEachGoldenFile(t, "results/store.tar.zst", func(t *testing.T, archive string) {
 		t.Parallel()
 		dir := filepath.Join(unpack(t, archive), "store")

@@ -84,7 +84,7 @@
 //     k boundaries. Without a provider, it then ends and returns its budget.
 //   - Under version 1 of the rules, an offer cannot be replaced while its stake is locked (402).
 //   - An offer for an unknown or ended service gives 405.
-//   - An offer's promised quality is stored as its first quality score, and measured scores are averaged with it.
+//   - An offer's promised quality is its first quality score, and counts towards the mean until newer scores evict it.
 //   - A report is accepted only for an epoch that is due and has no verdict yet. An epoch that still has no verdict at
 //     the end of the final window gets the verdict None.
 //   - A panel is drawn when its epoch is due. The draw uses the latest beacon value, or zero if there is none yet.

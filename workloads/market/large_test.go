@@ -7,9 +7,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 func TestLargeStateHashesAheadOfItsRoots(t *testing.T) {
+	testenv.Slow(t)
 	g := generatorGenesis(maxRulesVersion)
 	for i := range uint64(40_000) {
 		g.Measurements = append(g.Measurements, GenesisMeasurement{Measurement: Hash(numberedKey(i))})

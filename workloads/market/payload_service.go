@@ -160,7 +160,7 @@ type SampleReport struct {
 	K            uint16
 	Fails        uint16
 	EvidenceRoot Hash
-	// DelayMS is the longest delay that the auditor measured among the good samples, rounded up and at least 1. It is
+	// DelayMS is the longest delay that was measured among the data counted as good, rounded up and at least 1. It is
 	// required if the service bounds the delay; see ServicePost. 0 means absent and is not encoded. Version 1 of the
 	// rules lacks this field.
 	DelayMS uint16

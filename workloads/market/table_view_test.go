@@ -16,6 +16,7 @@ import (
 
 // Snapshot views must not change while transactions, rollbacks and restores run concurrently with their encoding.
 func TestViewsAreImmutable(t *testing.T) {
+	testenv.Slow(t)
 	for seed := range testenv.Size[uint64](maxRulesVersion, 20) {
 		rules := uint8(maxRulesVersion - seed%maxRulesVersion)
 		c := newTxGenerator(testWithRules{t, rules}, 300+seed)

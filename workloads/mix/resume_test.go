@@ -50,6 +50,7 @@ func (s *testHost) restartClients(cfg Config, after time.Duration) {
 // Each workload runs three times on one ledger: from genesis, immediately afterwards, and much later. The ledger
 // accepts the transactions of the later runs, as long as work remains.
 func TestLoadsResumeOnAUsedLedger(t *testing.T) {
+	testenv.Slow(t)
 	for _, id := range testenv.Sample([]string{"market", "w1", "w2", "w2d", "w3", "w3b", "w4u", "w5", "w5x", "w6", "w7", "w8", "w9", "whole city"}, 2) {
 		t.Run(id, func(t *testing.T) {
 			cfg := singleFamilyConfig(id)

@@ -58,6 +58,7 @@ func (s *testHost) runOpenLoop(arrivals string, clients int, lasts time.Duration
 // Tier 2 workloads match the workload table in mix and mean size. Closing transactions appear if Explicit is set.
 // Otherwise the ledger rejects nothing, and the size of its state stays flat.
 func TestTier2Mixes(t *testing.T) {
+	testenv.Slow(t)
 	charging := map[market.Type]float64{market.TypeSessionReserve: 33, market.TypeSessionStart: 31, market.TypeSessionStop: 31, market.TypeTariffPut: 3}
 	energy := map[market.Type]float64{market.TypeEnergyOrder: 48, market.TypeMeterDeliver: 48, market.TypeSlotOpen: 2}
 	for _, c := range []struct {

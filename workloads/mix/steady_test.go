@@ -63,6 +63,7 @@ func TestSteadyStartHasOneGenesisOnBothHosts(t *testing.T) {
 }
 
 func TestSteadyStartHasTheLongRunMix(t *testing.T) {
+	testenv.Slow(t)
 	for name, c := range map[string]struct {
 		cfg     Config
 		outcome market.Type

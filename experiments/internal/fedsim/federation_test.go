@@ -140,6 +140,7 @@ func checkOutage(t *testing.T, length time.Duration, load ...string) {
 }
 
 func TestSiteTradesThroughOutage(t *testing.T) {
+	testenv.Slow(t)
 	checkOutage(t, 3*time.Minute, "workload.rate=1/s", "workload.options.tick=10s")
 }
 

@@ -47,6 +47,16 @@ func Campaign(t testing.TB) {
 	Needs(t, "more time than the quick tests have")
 }
 
+// Slow is like [Campaign], but the test also runs whenever the race detector is enabled. Use it for a test of ordinary
+// size that takes more than about a second. Do not use it in packages that "make mutants" covers, because mutation
+// testing runs only the quick tier.
+func Slow(t testing.TB) {
+	t.Helper()
+	if !raceEnabled() {
+		Campaign(t)
+	}
+}
+
 // Size selects a test parameter by tier. It returns its first argument in the quick tier, and its second otherwise.
 func Size[T any](quick, all T) T {
 	if All() {

@@ -210,6 +210,7 @@ func (r *crashRun) step(n int) {
 }
 
 func TestStoreMatchesModelWithCrashesAtEveryWrite(t *testing.T) {
+	testenv.Slow(t)
 	seeds := 3
 	if testenv.IsLong() {
 		seeds = 60

@@ -75,6 +75,7 @@ func TestSourceParsesURLsAndMessages(t *testing.T) {
 
 // A request is retried if the portal is restarting or limits the rate, but not if the record does not exist.
 func TestGetRetriesOnlyTemporaryErrors(t *testing.T) {
+	testenv.Slow(t)
 	answers := []int{http.StatusTooManyRequests, http.StatusOK, http.StatusNotFound}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(answers[0])

@@ -155,6 +155,7 @@ func TestReadingsAndCallsShareAChannel(t *testing.T) {
 }
 
 func TestClaimIncludesTheCallInProgress(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, end := range map[string]func(*callFixture, *client.Channel){
 		"settle": func(s *callFixture, c *client.Channel) { s.send(&market.ChannelStartSettle{Channel: c.ID}) },
@@ -257,6 +258,7 @@ func liveHeapBytes() int64 {
 
 // The test is not parallel, because it measures the heap of the process: device, portal and payer.
 func TestDeviceMemoryIsFlat(t *testing.T) {
+	testenv.Slow(t)
 	for name, listen := range map[string]string{"direct": "127.0.0.1:0", "tunnel": ""} {
 		t.Run(name, func(t *testing.T) {
 			calls, size := testenv.Size(400, 4000), testenv.Size(16<<20, 128<<20)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -86,6 +87,7 @@ func TestRegistrarPaysItsDebtOnceFunded(t *testing.T) {
 // After a portal error, the event stream resumes at the same position, so that a provider cannot miss the event that
 // makes it the active provider.
 func TestServiceEventsResumeAfterAnError(t *testing.T) {
+	testenv.Slow(t)
 	asked := make(chan string, 16)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked <- r.Header.Get("Last-Event-ID")

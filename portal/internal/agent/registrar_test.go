@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/api"
 	"github.com/edgebft/edgebft/portal/internal/invite"
@@ -346,6 +347,7 @@ func TestOnlyRegistrarsAnswer(t *testing.T) {
 
 // A classroom of users enrols in sequence from one address within minutes.
 func TestManyNewcomers(t *testing.T) {
+	testenv.Slow(t)
 	o := newRegistrarFixture(t)
 	stop := o.startRegistrar()
 	defer stop()

@@ -90,6 +90,7 @@ func (s *cameraFixture) awaitStream(w *verifier, what string, ok func(streamStat
 
 // The camera is sold between the commitment and the reveal for epoch 0.
 func TestVotersKeepTheirStakeWhenTheCameraIsSold(t *testing.T) {
+	testenv.Slow(t)
 	for _, bound := range []bool{true, false} {
 		t.Run(fmt.Sprint("with device: ", bound), func(t *testing.T) {
 			s, good := newCameraFixture(t, 6, market.Uptime), testFrame(t, 240)
@@ -122,6 +123,7 @@ func TestVotersKeepTheirStakeWhenTheCameraIsSold(t *testing.T) {
 }
 
 func TestProviderAndVerifierFollowACamera(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	s := newCameraFixture(t, 5, market.Uptime)
 	b, second := s.startSecondBroker()
@@ -138,6 +140,7 @@ func TestProviderAndVerifierFollowACamera(t *testing.T) {
 }
 
 func TestProviderAndAuditorFollowASensor(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	s := newCameraFixture(t, 6, market.Uptime)
 	b, second := s.startSecondBroker()

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/portal/internal/broker"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
@@ -46,6 +47,7 @@ func (s *cameraFixture) getFrame(account uint64) (int, []byte) {
 }
 
 func TestClientWatchesHiredCamerasUntilItGivesNotice(t *testing.T) {
+	testenv.Slow(t)
 	s := newCameraFixture(t, 6, market.Uptime)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

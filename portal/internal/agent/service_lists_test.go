@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -74,6 +75,7 @@ func (s *cameraFixture) behindHostilePortal(edit func(*http.Request, *httptest.R
 }
 
 func TestHostilePortalCannotHoldUpAVoter(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	s := newCameraFixture(t, 7, market.Voting)
 	s.tick(20_000)

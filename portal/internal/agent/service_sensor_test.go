@@ -99,6 +99,7 @@ func TestOwnerPausesForASilentAuditor(t *testing.T) {
 
 // The readings are missing from 28 s to 34 s of an epoch from 20 s to 40 s, unless the sensor is healthy.
 func TestAuditorPaysNoGapThatTheOwnerControls(t *testing.T) {
+	testenv.Slow(t)
 	for name, c := range map[string]struct {
 		ownBroker, healthy, stalls, drops, moves, paused, revoked bool
 		want                                                      market.Verdict
@@ -158,6 +159,7 @@ func TestAuditorPaysNoGapThatTheOwnerControls(t *testing.T) {
 }
 
 func TestClientWatchesASensorAndIsWarnedOfAnEmptyEpoch(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	s := newSensorFixture(t, 7)
 	s.access.Address = s.broker.Address

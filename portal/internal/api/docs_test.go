@@ -121,6 +121,7 @@ for name in "there", "missing":
 
 // The binary encoding of a record in a proof has the record's fields in the same order as its JSON.
 func TestRecordBytes(t *testing.T) {
+	testenv.Slow(t)
 	scheme := auth.ModelledApp(1)
 	newer := 0
 	for _, st := range everyStory(t, scheme) {
