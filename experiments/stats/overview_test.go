@@ -7,9 +7,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
 )
@@ -149,5 +151,44 @@ runs:
 		}))
 		sentences = slices.DeleteFunc(sentences, func(s string) bool { return !strings.HasPrefix(s, "Largest cluster") })
 		require.Equal(t, c.want, strings.Join(sentences, " "), name)
+	}
+}
+
+func TestPeakWithMoreReplicasListsOnlySearchedRows(t *testing.T) {
+	const text = `
+suite: s
+base: {protocol: alpha, workload: {kind: closed}}
+matrix: {options.batch: [1], f: [1, 2], clients: [4, 8, 16]}
+runs:
+  - {name: largest, matrix: {options.batch: [1], f: [3], clients: [4, 8, 16]}}
+  - {name: both, matrix: {options.batch: [2], f: [1, 2], clients: [4, 8, 16]}}
+  - {name: single, matrix: {options.batch: [3], f: [2], clients: [4, 8, 16]}}
+  - {name: small, matrix: {options.batch: [4], f: [1], clients: [4, 8, 16]}}`
+	perClient := map[string]result.Fixed{"": 25e6, "largest": 25e6, "both": 50e6, "single": 100e6, "small": 200e6}
+	for name, c := range map[string]struct {
+		unsearchedRuns []string
+		want           string
+	}{
+		"the row with one size was searched": {
+			[]string{"largest"},
+			"alpha batch=3 400, alpha batch=2 200, alpha batch=1 100; alpha batch=3 leads; no such run of alpha batch=4.",
+		},
+		"that row ran at listed loads": {
+			[]string{"largest", "single"},
+			"alpha batch=2 200, alpha batch=1 100; alpha batch=2 leads; no such run of alpha batch=3 and alpha batch=4.",
+		},
+	} {
+		groups := syntheticGroups(t, text, func(c *suite.Cell, r *result.Result) {
+			r.GoodputTPS = result.Fixed(min(r.Clients, 4)) * perClient[c.Run]
+		})
+		for _, g := range groups {
+			i := slices.IndexFunc(g.Axes, func(a scenario.Axis) bool { return a.Path == "clients" })
+			if !slices.Contains(c.unsearchedRuns, g.Run) {
+				g.Axes[i].Value = "auto:" + g.Axes[i].Value
+			}
+		}
+		sentences := scalingSentences(Scorecards(nil, "", groups))
+		require.NotEmpty(t, sentences, name)
+		assert.Equal(t, "Peak with more replicas (n = 7, f = 2): "+c.want, sentences[0], name)
 	}
 }

@@ -32,6 +32,13 @@ func TestCommandReferenceListsExitCodes(t *testing.T) {
 	require.Contains(t, string(text), "|---|---|---|\n"+strings.Join(rows, "")+"\n")
 }
 
+// The README's commands run in a clone, and these directories hold private keys.
+func TestGitIgnoresDefaultDirectories(t *testing.T) {
+	text, err := os.ReadFile("../../.gitignore")
+	require.NoError(t, err)
+	require.Subset(t, strings.Fields(string(text)), []string{"/" + defaultClusterDir + "/", "/" + defaultDemoDir + "/"})
+}
+
 // The suites page lists every built-in suite with its question.
 func TestSuitesPageIsComplete(t *testing.T) {
 	text, err := os.ReadFile("../../docs/research/suites.md")
