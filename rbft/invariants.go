@@ -17,7 +17,7 @@ const justificationInvariantName = "reasons"
 
 // justificationChecker observes messages and events, and checks that the actions of correct nodes are justified:
 //
-//   - a node sends PREPARE only if f other nodes have propagated each request;
+//   - a node sends PREPARE only if f other nodes have propagated each request, or a quorum has sent COMMIT;
 //   - a node leaves a view only after 2f+1 votes, or after another correct node has left it;
 //   - a node suspects the master of high latency only after enough samples;
 //   - a node never suspects a correct client.
@@ -45,8 +45,9 @@ type justificationChecker struct {
 }
 
 type proposedBatch struct {
-	keys    []protocols.RequestKey
-	ordered bool // at least one node has ordered the batch
+	keys        []protocols.RequestKey
+	committedBy smr.Bitset // the nodes that have sent COMMIT for the batch
+	ordered     bool       // at least one node has ordered the batch
 }
 
 // Memory limits of justificationChecker. maxTrackedEntries bounds each of its maps of views and batches, and
@@ -113,6 +114,10 @@ func (x *justificationChecker) Sent(at protocols.Time, node protocols.NodeID, _ 
 		if x.isCorrect(node) {
 			x.checkPrepare(at, node, x.findBatch(m.Digest))
 		}
+	case *pbft.Commit:
+		if b := x.findBatch(m.Digest); b != nil {
+			b.committedBy.Add(int(node))
+		}
 	}
 }
 
@@ -149,10 +154,13 @@ func (x *justificationChecker) recordPropagate(k protocols.RequestKey, node prot
 // checkPrepare checks that a node sends PREPARE for a batch only after f other nodes have propagated each of its
 // requests. It skips requests up to the client's highest ordered timestamp.
 //
+// A batch with a quorum of COMMITs is exempt, because a node that has decided a slot casts its missing votes when a peer
+// asks for them. That can happen before any node has ordered the batch, if an earlier slot is still undecided.
+//
 // The check stops after maxTrackedRequests requests. The checker then starts to evict its records of PROPAGATE
 // messages, so a missing record would not prove a violation.
 func (x *justificationChecker) checkPrepare(at protocols.Time, node protocols.NodeID, b *proposedBatch) {
-	if b == nil || b.ordered || x.oldPropagatedBy != nil {
+	if b == nil || b.ordered || b.committedBy.Len() >= x.quorum || x.oldPropagatedBy != nil {
 		return
 	}
 	for _, k := range b.keys {
