@@ -193,7 +193,7 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 	switch m := m.(type) {
 	case *Abort:
 		if v.OK(0) && m.Replica == e.From {
-			c.backupsHaveQuota = true
+			c.noteBackupsHaveQuota()
 			c.onAbort(m)
 		}
 	case *Here:

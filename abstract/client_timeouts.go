@@ -142,10 +142,25 @@ func (c *Client) NoteInnerCompletion(d time.Duration, retransmitted bool) {
 	if !retransmitted || c.timeoutCap() > c.maxTimeout {
 		c.latencies.backupLatencies = [2]time.Duration{c.latencies.backupLatencies[1], d}
 	}
-	if c.pending.request != nil && c.kindIndex() == c.backupKindIndex && !c.backupsHaveQuota && !c.timers.probing &&
-		!c.attempt.panicked && len(c.attempt.standBySenders) <= c.cfg.F {
+	if c.reliesOnInnerClient() {
 		c.startProbing() // the request has been ordered, so a missing RESP now indicates a problem
 	}
+}
+
+// noteBackupsHaveQuota is called for every valid ABORT. If the first one arrives while the client relies on the inner
+// client, the client starts to probe: the Backup may have ended, and fewer than 2f+1 replicas may send their ABORT.
+func (c *Client) noteBackupsHaveQuota() {
+	if c.reliesOnInnerClient() {
+		c.startProbing()
+	}
+	c.backupsHaveQuota = true
+}
+
+// reliesOnInnerClient reports whether the pending request is in a Backup that is not known to have a quota, and the
+// client is not probing, panicking or standing by; see startTimers.
+func (c *Client) reliesOnInnerClient() bool {
+	return c.pending.request != nil && c.kindIndex() == c.backupKindIndex && !c.backupsHaveQuota && !c.timers.probing &&
+		!c.attempt.panicked && len(c.attempt.standBySenders) <= c.cfg.F
 }
 
 // recordLatency updates the estimates after the current instance has committed the pending request at the given

@@ -135,6 +135,21 @@ func TestClientProbesForOrderedRequestUnlessBackupHasStopped(t *testing.T) {
 	}
 }
 
+// A client that reaches a Backup through HERE has seen no ABORT yet. If the Backup has ended, the replicas may send it
+// too few ABORTs and too few HEREs to switch, so it must ask again soon.
+func TestClientProbesAfterItsFirstAbortInBackup(t *testing.T) {
+	c := startStubbedClient(t, nil)
+	c.deliver(0, &Here{Instance: 3})
+	c.deliver(1, &Here{Instance: 3})
+	require.True(t, c.kind().Final)
+	c.deliver(0, &hereAfter(t, 4, 0).Init[0])
+	require.NotNil(t, c.attempt.aborts[0])
+	c.NoteInnerLatency(time.Millisecond) // the inner protocol's reply follows the ABORT
+	sent := c.advance(c.maxTimeout)
+	require.True(t, hasSent(sent, probe.TagProbe))
+	require.True(t, hasSent(sent, TagPanic))
+}
+
 func TestClientOfSilentReplicasRepeatsPanicBeforeMaximumTimeout(t *testing.T) {
 	c := startStubbedClient(t, nil)
 	require.False(t, hasSent(c.advance(c.delta), TagPanic))
