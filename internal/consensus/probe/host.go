@@ -36,6 +36,7 @@ type Host struct {
 	requestCount    uint64         // number of requests started so far
 	probeTurnHolder *Retry         // the open request that most recently got permission to probe, or nil
 	nextProbeTurnAt protocols.Time // earliest time at which another request may get permission to probe
+	turnDelayedAt   protocols.Time // time of the last completion that set nextProbeTurnAt
 	overtakenBefore protocols.Time // requests that were last sent before this time have been overtaken
 	stalled         bool           // the latest probe found no progress, and no request has completed since
 }
@@ -65,7 +66,7 @@ func (h *Host) admitProbe(r *Retry, now protocols.Time) bool {
 	switch {
 	case h.probeTurnHolder == r || now < r.mayProbeUntil || r.sentAt < h.overtakenBefore:
 		return true
-	case now >= h.nextProbeTurnAt:
+	case now >= h.nextTurnFor(r):
 		h.probeTurnHolder, h.nextProbeTurnAt = r, now.Add(r.maxWait()/probeTurnsPerMaxWait)
 	case r.reportsLongWait && !h.stalled && now.Sub(r.sentAt) >= r.cfg.Max/2:
 		// This request probes only to report its waiting time, so one probe is normally enough. Let it keep probing if it
@@ -81,6 +82,16 @@ func (h *Host) admitProbe(r *Retry, now protocols.Time) bool {
 	return true
 }
 
+// nextTurnFor returns the earliest time at which r may get a turn. A completion delays the turn by half the timeout of
+// the completed request, but by at most half of r's own limit. The completed request may belong to another protocol
+// instance, in which a faulty leader has raised its timeout far above that limit.
+func (h *Host) nextTurnFor(r *Retry) protocols.Time {
+	if h.probeTurnHolder != nil {
+		return h.nextProbeTurnAt
+	}
+	return min(h.nextProbeTurnAt, h.turnDelayedAt.Add(max(r.cfg.Timeout, r.maxWait())/2))
+}
+
 // recordCompletion records that r's request has completed. Like an acknowledgement in TCP, a completion restarts the
 // host's timeout and reveals which earlier requests are lost.
 func (h *Host) recordCompletion(r *Retry, now protocols.Time) {
@@ -90,7 +101,7 @@ func (h *Host) recordCompletion(r *Retry, now protocols.Time) {
 		h.overtakenBefore = max(h.overtakenBefore, r.probedAt)
 	}
 	if h.probeTurnHolder == nil || h.probeTurnHolder == r || h.probeTurnHolder.sentAt < h.overtakenBefore {
-		h.probeTurnHolder, h.nextProbeTurnAt = nil, now.Add(r.cfg.Timeout/2)
+		h.probeTurnHolder, h.turnDelayedAt, h.nextProbeTurnAt = nil, now, now.Add(r.cfg.Timeout/2)
 	}
 }
 
@@ -125,8 +136,8 @@ func (r *Retry) Hold() {
 	// so that those requests are the first to ask the Host for permission to probe.
 	period := max(r.cfg.Max/pollsPerMaxWait, time.Millisecond)
 	next := (now.Sub(0) + period + period/2).Truncate(period) - min(now.Sub(r.invokedAt)/1024, period/4)
-	if h := r.cfg.Host; h.probeTurnHolder == nil && h.nextProbeTurnAt > now {
-		next = min(next, h.nextProbeTurnAt.Sub(0))
+	if h := r.cfg.Host; h.probeTurnHolder == nil && h.nextTurnFor(r) > now {
+		next = min(next, h.nextTurnFor(r).Sub(0))
 	}
 	r.timer = r.env.SetTimer(next-now.Sub(0), r.cfg.Timer, r.timestamp)
 }

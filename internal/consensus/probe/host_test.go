@@ -78,6 +78,21 @@ func TestCompletionsInOrderPreventProbes(t *testing.T) {
 	}
 }
 
+// In package abstract, the timeout of a request in a Backup follows its client's latency, which a faulty primary can
+// raise. The completion of such a request must not keep a request in the next fast instance from probing.
+func TestLongTimeoutOfACompletedRequestDoesNotBlockProbes(t *testing.T) {
+	var p process
+	slow := NewRetry(&clientEnv{rand: rand.New(rand.NewPCG(1, 2))}, Config{
+		Replicas: protocols.Replicas(4), Timeout: 48 * time.Second, Max: 64 * time.Second, Need: 2, Host: &p.host,
+	})
+	slow.Start(0, 0, 0)
+	slow.Stop(false)
+	p.start(requestsPerWaitSample - 1) // none of these requests is a sample
+	half := p.retries[0].cfg.Max / 2
+	require.Empty(t, p.run(half, true))
+	require.Len(t, p.run(100*ms, true), 1, "one request gets a turn")
+}
+
 func TestLongQueueIsSampled(t *testing.T) {
 	var p process
 	p.start(400)
