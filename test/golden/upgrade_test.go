@@ -42,8 +42,12 @@ func TestRaisedDemoSettlesItsTrades(t *testing.T) {
 		p.get("/v1/channels/"+open.Channel, &channel)
 		require.Equal(t, "open", channel.State)
 		bob := p.balance(channel.Payer)
-		startProcess(t, exec.Command(program, "portal", "buy", "auction", "--bids", dir+"/edgebft-bids.json",
-			"--key", dir+"/keys/bob.key", "--portal", url))
+		bidder := testenv.Command(t, program, "portal", "buy", "auction", "--bids", dir+"/edgebft-bids.json",
+			"--key", dir+"/keys/bob.key", "--portal", url)
+		var access strings.Builder
+		bidder.Stdout, bidder.Stderr = &access, t.Output()
+		require.NoError(t, bidder.Start())
+		t.Cleanup(func() { _, _ = bidder.Process.Kill(), bidder.Wait() }) // in case the test fails first
 		runEdgebft(t, dir, "portal", "channel", "close", open.Channel, "--key", "keys/bob.key", "--portal", url)
 		p.await("/v1/channels/"+open.Channel, &channel, func() bool { return channel.State == "closed" })
 		require.Equal(t, open.Promised, channel.Paid)
@@ -58,6 +62,8 @@ func TestRaisedDemoSettlesItsTrades(t *testing.T) {
 		}
 		p.await("/v1/auctions/"+open.Auction, &auction, func() bool { return auction.Phase == "delivered" })
 		require.Equal(t, channel.Payer, auction.Winner)
+		require.NoError(t, bidder.Wait(), "the bidder exits once it has fetched the access key")
+		require.Contains(t, access.String(), ", password ")
 		const locked = 10_000 + 1 // Bob's locked funds, including the deposit for opening the auction
 		require.Equal(t, bob+locked-auction.Price+channel.Deposit-channel.Paid, p.balance(auction.Winner), "Bob pays no fine")
 		requireRecoveredFromLog(t, c)
