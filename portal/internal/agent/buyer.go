@@ -175,7 +175,7 @@ func locateDevice(ctx context.Context, c *client.Client, id market.ID) (d device
 	if err := getWithRetry(ctx, c, fmt.Sprintf("/v1/devices/%x", id), &d); err != nil {
 		return d, at, err
 	}
-	td, err := c.Thing(ctx, market.Hash(d.TDHash))
+	td, err := fetchDescription(ctx, c, d.TDHash)
 	if err != nil {
 		return d, at, err
 	}

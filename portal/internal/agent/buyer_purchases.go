@@ -107,7 +107,7 @@ func (s *buyerSession) openGrant(ctx context.Context, device market.ID, g grant)
 	if err != nil {
 		return Bought{}, err
 	}
-	description, err := s.client.Thing(ctx, market.Hash(d.TDHash))
+	description, err := fetchDescription(ctx, s.client, d.TDHash)
 	if err != nil {
 		return Bought{}, err
 	}

@@ -78,14 +78,14 @@ func (p *deviceRunner) checkListing(ctx context.Context, record *device) {
 	if !p.tradesDirectly() {
 		return
 	}
-	stored, _ := p.client.Thing(ctx, market.Hash(record.TDHash))
+	stored, _ := fetchDescription(ctx, p.client, record.TDHash)
 	if !direct.ListingIn(stored).Equal(p.endpoint.listing) {
 		p.Logger.Warn("the description lacks this address or these routes; run once with --owner to publish them")
 	}
 }
 
 func (p *deviceRunner) updateDescription(ctx context.Context, record *device) error {
-	stored, err := p.client.Thing(ctx, market.Hash(record.TDHash))
+	stored, err := fetchDescription(ctx, p.client, record.TDHash)
 	missing := isNotFound(err)
 	if err != nil && !missing {
 		return err

@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
-
-	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // checkSettings runs before the first offer. It rejects an invalid auditor, and refuses to offer simulated data for a
@@ -46,7 +44,7 @@ func (w *provider) checkSettings(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	td, err := w.client.Thing(ctx, market.Hash(d.TDHash))
+	td, err := fetchDescription(ctx, w.client, d.TDHash)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
+	"net"
 	"net/http"
 	"strconv"
 	"time"
@@ -112,21 +114,48 @@ type (
 func getWithRetry(ctx context.Context, c *client.Client, path string, into any) error {
 	for {
 		err := c.Get(ctx, path, into)
-		wait := time.Second
-		if p := (*client.Problem)(nil); errors.As(err, &p) {
-			if p.Status != http.StatusTooManyRequests && p.Status < http.StatusInternalServerError {
-				return err
-			}
-			wait = max(wait, p.Retry)
+		if err == nil || isRefusal(err) {
+			return err
 		}
-		if err == nil {
-			return nil
+		if err := awaitRetry(ctx, err); err != nil {
+			return err
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-			return context.Cause(ctx)
+	}
+}
+
+// fetchDescription fetches a device description, and retries like getWithRetry. It does not retry if the portal returns
+// a description that does not match the hash.
+func fetchDescription(ctx context.Context, c *client.Client, h hash) ([]byte, error) {
+	for {
+		description, err := c.Thing(ctx, market.Hash(h))
+		unavailable := errors.As(err, new(net.Error)) || errors.Is(err, io.ErrUnexpectedEOF) ||
+			errors.As(err, new(*client.Problem)) && !isRefusal(err)
+		if !unavailable {
+			return description, err
 		}
+		if err := awaitRetry(ctx, err); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// isRefusal reports whether the portal has refused a request for a reason that a retry would not change.
+func isRefusal(err error) bool {
+	var p *client.Problem
+	return errors.As(err, &p) && p.Status != http.StatusTooManyRequests && p.Status < http.StatusInternalServerError
+}
+
+// awaitRetry waits for a second after a failed request, or longer if the portal asks for that.
+func awaitRetry(ctx context.Context, failure error) error {
+	wait := time.Second
+	if p := (*client.Problem)(nil); errors.As(failure, &p) {
+		wait = max(wait, p.Retry)
+	}
+	select {
+	case <-time.After(wait):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 }
 
