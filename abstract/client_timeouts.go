@@ -150,6 +150,9 @@ func (c *Client) NoteInnerCompletion(d time.Duration, retransmitted bool) {
 // noteBackupsHaveQuota is called for every valid ABORT. If the first one arrives while the client relies on the inner
 // client, the client starts to probe: the Backup may have ended, and fewer than 2f+1 replicas may send their ABORT.
 func (c *Client) noteBackupsHaveQuota() {
+	if c.host != nil { // with adaptive switching, only a faulty replica sends ABORT to a client
+		return
+	}
 	if c.reliesOnInnerClient() {
 		c.startProbing()
 	}

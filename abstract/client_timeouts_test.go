@@ -150,6 +150,16 @@ func TestClientProbesAfterItsFirstAbortInBackup(t *testing.T) {
 	require.True(t, hasSent(sent, TagPanic))
 }
 
+// Otherwise, a faulty primary of the inner protocol could stall, and have all clients delay the view change.
+func TestAbortCausesNoProbesInAdaptiveBackup(t *testing.T) {
+	c := startStubbedClient(t, &probe.Host{View: 3})
+	require.True(t, c.kind().Final)
+	c.deliver(0, &hereAfter(t, 4, 0).Init[0])
+	require.Empty(t, c.advance(c.maxTimeout).Sends)
+	c.commitAfter(0, 1)
+	require.Empty(t, c.advance(c.maxTimeout).Sends, "nor for the next request")
+}
+
 func TestClientOfSilentReplicasRepeatsPanicBeforeMaximumTimeout(t *testing.T) {
 	c := startStubbedClient(t, nil)
 	require.False(t, hasSent(c.advance(c.delta), TagPanic))

@@ -154,8 +154,8 @@ func (x *justificationChecker) recordPropagate(k protocols.RequestKey, node prot
 // checkPrepare checks that a node sends PREPARE for a batch only after f other nodes have propagated each of its
 // requests. It skips requests up to the client's highest ordered timestamp.
 //
-// A batch with a quorum of COMMITs is exempt, because a node that has decided a slot casts its missing votes when a peer
-// asks for them. That can happen before any node has ordered the batch, if an earlier slot is still undecided.
+// A batch with a quorum of COMMITs is exempt, because a node that has decided a slot casts its missing votes when a
+// peer asks for them. That can happen before any node has ordered the batch, if an earlier slot is still undecided.
 //
 // The check stops after maxTrackedRequests requests. The checker then starts to evict its records of PROPAGATE
 // messages, so a missing record would not prove a violation.
