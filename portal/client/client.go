@@ -125,10 +125,15 @@ func (c *Client) send(ctx context.Context, method, path, contentType string, bod
 		return a.StatusCode, fmt.Errorf("%s answered %s, which is not a portal response: check the address", c.URL(), a.Status)
 	}
 	p.proof = extra.Proof
-	if s, err := time.ParseDuration(a.Header.Get("Retry-After") + "s"); err == nil {
+	p.setRetry(a.Header)
+	return a.StatusCode, p
+}
+
+// setRetry sets p.Retry from the header Retry-After, if the response has one.
+func (p *Problem) setRetry(h http.Header) {
+	if s, err := time.ParseDuration(h.Get("Retry-After") + "s"); err == nil {
 		p.Retry = s
 	}
-	return a.StatusCode, p
 }
 
 // Status is the current status of the marketplace.

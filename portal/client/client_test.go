@@ -364,3 +364,15 @@ func TestPlaintextRequestToTLSPortalSuggestsHTTPS(t *testing.T) {
 	err := New("http://"+s.Listener.Addr().String()).Get(t.Context(), "/v1/status", new(any))
 	require.ErrorContains(t, err, "begin the address with https://")
 }
+
+func TestProblemsCarryRetryAfter(t *testing.T) {
+	portal := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Retry-After", "7")
+		http.Error(w, "{}", http.StatusTooManyRequests)
+	}))
+	defer portal.Close()
+	c := New(portal.URL)
+	_, err := c.Thing(t.Context(), market.Hash{})
+	require.Equal(t, 7*time.Second, asProblem(err).Retry)
+	require.Equal(t, 7*time.Second, asProblem(c.Get(t.Context(), "/v1/status", new(Status))).Retry)
+}

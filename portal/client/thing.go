@@ -54,5 +54,6 @@ func (c *Client) requestThingDescription(ctx context.Context, method string, h m
 	if json.Unmarshal(b, p) != nil {
 		p.Detail = fmt.Sprintf("%s answered %s", c.URL(), a.Status)
 	}
+	p.setRetry(a.Header)
 	return nil, p
 }

@@ -78,7 +78,7 @@ func (p *deviceRunner) checkListing(ctx context.Context, record *device) {
 	if !p.tradesDirectly() {
 		return
 	}
-	stored, _ := fetchDescription(ctx, p.client, record.TDHash)
+	stored, _ := p.client.Thing(ctx, market.Hash(record.TDHash))
 	if !direct.ListingIn(stored).Equal(p.endpoint.listing) {
 		p.Logger.Warn("the description lacks this address or these routes; run once with --owner to publish them")
 	}

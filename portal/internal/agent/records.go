@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"strconv"
 	"time"
@@ -114,7 +113,9 @@ type (
 func getWithRetry(ctx context.Context, c *client.Client, path string, into any) error {
 	for {
 		err := c.Get(ctx, path, into)
-		if err == nil || isRefusal(err) {
+		var p *client.Problem
+		if err == nil ||
+			errors.As(err, &p) && p.Status != http.StatusTooManyRequests && p.Status < http.StatusInternalServerError {
 			return err
 		}
 		if err := awaitRetry(ctx, err); err != nil {
@@ -123,26 +124,22 @@ func getWithRetry(ctx context.Context, c *client.Client, path string, into any) 
 	}
 }
 
-// fetchDescription fetches a device description, and retries like getWithRetry. It does not retry if the portal returns
-// a description that does not match the hash.
+// maxDescriptionAttempts lets a download of a description outlast a restart of the portal. The number is limited
+// because a failure may be permanent for one description, and must not keep the caller from other devices.
+const maxDescriptionAttempts = 30
+
+// fetchDescription fetches a device description. It retries for a limited time while the portal is unreachable,
+// fails or limits the request rate.
 func fetchDescription(ctx context.Context, c *client.Client, h hash) ([]byte, error) {
-	for {
+	for attempt := 1; ; attempt++ {
 		description, err := c.Thing(ctx, market.Hash(h))
-		unavailable := errors.As(err, new(net.Error)) || errors.Is(err, io.ErrUnexpectedEOF) ||
-			errors.As(err, new(*client.Problem)) && !isRefusal(err)
-		if !unavailable {
+		if retry := isOutage(err) || errors.Is(err, io.ErrUnexpectedEOF); !retry || attempt == maxDescriptionAttempts {
 			return description, err
 		}
 		if err := awaitRetry(ctx, err); err != nil {
 			return nil, err
 		}
 	}
-}
-
-// isRefusal reports whether the portal has refused a request for a reason that a retry would not change.
-func isRefusal(err error) bool {
-	var p *client.Problem
-	return errors.As(err, &p) && p.Status != http.StatusTooManyRequests && p.Status < http.StatusInternalServerError
 }
 
 // awaitRetry waits for a second after a failed request, or longer if the portal asks for that.

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -63,4 +65,13 @@ func TestBuyerRetriesDescriptionOnlyAfterOutage(t *testing.T) {
 			require.Equal(t, "mqtt://127.0.0.1:1883", broker.address)
 		})
 	}
+}
+
+func TestDescriptionDownloadGivesUpWithTheCause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		_, err := fetchDescription(t.Context(), client.New("unreachable://portal"), hash{})
+		require.ErrorContains(t, err, "unsupported protocol")
+		require.Equal(t, (maxDescriptionAttempts-1)*time.Second, time.Since(began))
+	})
 }
