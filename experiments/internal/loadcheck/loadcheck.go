@@ -50,8 +50,8 @@ func Apply(r *result.Result, l *result.Load, w *workloads.Workload, from, to Cou
 	}
 	if held := int64(to.delayedArrivals - from.delayedArrivals); held*100 > l.Offered*maxDelayedArrivalPercent {
 		invalid("the workload had nothing to send for %d of %d requests when they were due; at most %d %% is allowed: "+
-			"lower the rate, or give it more to do (keys, services, a shorter tick, another mix; "+
-			"with a steady start, a larger workload.options.horizon)", held, l.Offered, maxDelayedArrivalPercent)
+			"lower the rate, or give it more to do (keys, services, a shorter tick, another mix, "+
+			"workload.options.start: steady; with a steady start, a larger workload.options.horizon)", held, l.Offered, maxDelayedArrivalPercent)
 	}
 	if r.Rejected*2 > r.Committed && !w.App.Contended {
 		invalid("%d of %d requests were refused by rule; at most half are allowed: the counters in summary.json give the reasons",
