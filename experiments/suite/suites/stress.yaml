@@ -297,6 +297,9 @@ claims:
       - where: {protocol: [zlight, azyzzyva], variant: nb-iot-128B}
         value: 0.464
         reason: with this seed, the instance aborts without a fault, and the switch outlasts the window
+      - where: {protocol: chain, variant: nb-iot-17kB}
+        value: 0.731
+        reason: with most seeds, the congested head is twice mistaken for crashed, and the Backup runs in the window
       - where: {protocol: tendermint, variant: nb-iot-17kB}
         value: 0.72
         reason: with this seed, two rounds time out without a fault
