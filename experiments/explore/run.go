@@ -217,25 +217,15 @@ func (x *simulation) run() (Outcome, error) {
 	err := x.advance(protocols.Time(first))
 	bound := x.s.Checks.LivenessBound.Std()
 	end := protocols.Time(max(total, gst) + bound)
-	step, idle := minSettleCheckInterval, time.Duration(0)
-	for round := 0; err == nil && !x.stopped && !x.isSettled() && x.Sim.Now() < end; {
-		if x.countWaitingLoads() > 0 {
-			idle = 0
-		} else if idle += step; idle > min(catchUpPause(round), bound/16) {
-			x.offerMoreLoad(1 << min(round, 8))
-			round, step, idle = round+1, minSettleCheckInterval, 0
-		}
-		err = x.advance(min(end, x.Sim.Now().Add(step)))
-		step = max(minSettleCheckInterval, min(2*step, bound/64))
-		// Extend the run to the deadline of the oldest open request. A request may start late, after waiting for a free
-		// client.
-		if x.s.Checks.Timely && x.s.Workload.Kind == workloads.Open {
-			end = max(end, x.liveness.Deadline())
-		}
+	if err == nil {
+		err = x.awaitSettled(end, bound)
 	}
 	lagging := protocols.Nobody
 	if err == nil && x.certifiedHeights != nil && x.isSettled() {
-		lagging, err = x.awaitFollowers()
+		if lagging, err = x.awaitFollowers(); err == nil {
+			// A reconfiguration may have added a member in the meantime, which also gets time to catch up.
+			err = x.awaitSettled(x.Sim.Now().Add(bound), bound)
+		}
 	}
 	exhausted := x.stepCount >= budgetOverrunFactor*Budget
 	out, ended := x.finishAndCheckSafety(err)
@@ -265,6 +255,28 @@ func (x *simulation) run() (Outcome, error) {
 		out.Verdict, out.Invariant = Excused, ExcuseAnarchyStalled
 	}
 	return out, nil
+}
+
+// awaitSettled continues the run until it has settled, or until the time "end". It offers more load while a replica
+// lags on an idle ledger. The parameter "bound" is the liveness bound.
+func (x *simulation) awaitSettled(end protocols.Time, bound time.Duration) (err error) {
+	step, idle := minSettleCheckInterval, time.Duration(0)
+	for round := 0; err == nil && !x.stopped && !x.isSettled() && x.Sim.Now() < end; {
+		if x.countWaitingLoads() > 0 {
+			idle = 0
+		} else if idle += step; idle > min(catchUpPause(round), bound/16) {
+			x.offerMoreLoad(1 << min(round, 8))
+			round, step, idle = round+1, minSettleCheckInterval, 0
+		}
+		err = x.advance(min(end, x.Sim.Now().Add(step)))
+		step = max(minSettleCheckInterval, min(2*step, bound/64))
+		// Extend the run to the deadline of the oldest open request. A request may start late, after waiting for a free
+		// client.
+		if x.s.Checks.Timely && x.s.Workload.Kind == workloads.Open {
+			end = max(end, x.liveness.Deadline())
+		}
+	}
+	return err
 }
 
 // checkAnswers sets the verdict and returns true if a request is unanswered or was answered late.
