@@ -142,7 +142,7 @@ func Bound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 		return openLoopBound(e, s)
 	}
 	if s.Checks.Timely && !mayExceedViewChangeBound(e, s) {
-		return maxTimelyWait + certificateDelay(e, s)
+		return maxTimelyWait + certificateDelay(e, s) + hostileBacklogDelay(s)
 	}
 	longest := max(time.Second, 2*s.Window.Total())
 	for _, o := range e.Options {
