@@ -136,13 +136,13 @@ func CalmAt(s *scenario.Scenario) time.Duration {
 // The general bound assumes that backoff has raised the timeouts to about the length of the safety phase. It then
 // allows for the longest timeout to double over f+2 views, for one client retransmission and for one state transfer. An
 // open loop with at most f crashes and no other fault has a much tighter bound: usually f+2 times client_timeout_max.
-// Other scenarios with checks.timely have a bound of 30 s.
+// Other scenarios with checks.timely have a bound of 30 s, plus certificateDelay.
 func Bound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 	if s.Workload.Kind == workloads.Open && hasOnlyFailovers(s) {
 		return openLoopBound(e, s)
 	}
 	if s.Checks.Timely && !mayExceedViewChangeBound(e, s) {
-		return maxTimelyWait + certificateDelay(e, s) + hostileBacklogDelay(s)
+		return maxTimelyWait + certificateDelay(e, s)
 	}
 	longest := max(time.Second, 2*s.Window.Total())
 	for _, o := range e.Options {

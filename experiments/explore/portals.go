@@ -126,16 +126,3 @@ func certificateDelay(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 	}
 	return 9 * s.Options.Resolved.Duration("client_timeout_max")
 }
-
-// hostileBacklogDelay returns the extra time that a device may have to wait behind a hostile portal whose attack has
-// ended. The portal may have queued a bundle of its own before each device's transaction, which then needs a separate
-// request too. A Byzantine leader can delay each of these requests by client_timeout_max. The result is 0 without
-// Byzantine replicas.
-func hostileBacklogDelay(s *scenario.Scenario) time.Duration {
-	isHostile := func(a scenario.Adversary) bool { return a.Attack == portalsim.Hostile }
-	options := s.Options.Resolved
-	if !slices.ContainsFunc(s.Adversaries, isHostile) || len(s.Byzantine()) == 0 || !options.Has("client_timeout_max") {
-		return 0
-	}
-	return 2 * time.Duration(s.Clients) * options.Duration("client_timeout_max")
-}

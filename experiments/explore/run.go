@@ -221,11 +221,13 @@ func (x *simulation) run() (Outcome, error) {
 		err = x.awaitSettled(end, bound)
 	}
 	lagging := protocols.Nobody
-	if err == nil && x.certifiedHeights != nil && x.isSettled() {
-		if lagging, err = x.awaitFollowers(); err == nil {
-			// A reconfiguration may have added a member in the meantime, which also gets time to catch up.
-			err = x.awaitSettled(x.Sim.Now().Add(bound), bound)
+	for err == nil && x.certifiedHeights != nil && x.isSettled() {
+		if lagging, err = x.awaitFollowers(); err != nil || lagging != protocols.Nobody || x.isSettled() {
+			break
 		}
+		// A reconfiguration has added a member in the meantime. It gets time to catch up, and then the followers must reach
+		// the blocks of the new epoch too.
+		err = x.awaitSettled(x.Sim.Now().Add(bound), bound)
 	}
 	exhausted := x.stepCount >= budgetOverrunFactor*Budget
 	out, ended := x.finishAndCheckSafety(err)
@@ -237,11 +239,11 @@ func (x *simulation) run() (Outcome, error) {
 		out.Verdict, out.Invariant = Undecided, "budget"
 		out.Detail = fmt.Sprintf("%d events and still %d requests unanswered (%s)", out.Events, out.Requests-out.Answered, x.progress)
 	case x.checkAnswers(&out, bound):
+	case lagging != protocols.Nobody:
+		out.Verdict, out.Invariant, out.Node, out.Detail = NoProgress, "following", lagging, x.describeLag(lagging)
 	case !x.isSettled():
 		out.Verdict, out.Invariant, out.Node = NoProgress, "convergence", x.progress.laggingReplica(x.targetIndex)
 		out.Detail = fmt.Sprintf("replica %d did not catch up within %s after GST (%s)", out.Node, bound.Round(time.Millisecond), x.progress)
-	case lagging != protocols.Nobody:
-		out.Verdict, out.Invariant, out.Node, out.Detail = NoProgress, "following", lagging, x.describeLag(lagging)
 	case x.serviceChecker != nil && x.serviceChecker.violation != nil:
 		v := x.serviceChecker.violation
 		out.Verdict, out.Invariant, out.At, out.Node, out.Detail = NoProgress, v.Invariant, v.At, v.Node, v.Detail

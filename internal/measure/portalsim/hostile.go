@@ -54,15 +54,19 @@ func (h *hostilePortal) Node(_ int, inner protocols.Node) protocols.Node {
 	return inner
 }
 
+func (h *hostilePortal) hasStopped() bool { return h.env.Now() >= h.attackEnd }
+
 func (h *hostilePortal) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	post, ok := m.(*gateway.Submit)
-	if !ok || h.env.Now() >= h.attackEnd || len(decodeBody(post.Op)) == 0 {
+	if !ok || h.hasStopped() || len(decodeBody(post.Op)) == 0 {
 		h.portal.Receive(e, m, v)
 		return
 	}
 	h.seenTransactions = append(h.seenTransactions, decodeBody(post.Op)...)
 	r := h.env.Rand()
-	if r.IntN(2) == 0 && h.batcher.Add(batcher.Submission{Op: h.randomBundle()}) == nil {
+	// Bundles that are still queued when the attack stops are dropped. Each would otherwise take a separate request, and
+	// prolong the attack by delaying the devices' transactions.
+	if r.IntN(2) == 0 && h.batcher.Add(batcher.Submission{Op: h.randomBundle(), Expired: h.hasStopped}) == nil {
 		h.batcher.Flush(h.env.Now())
 	}
 	switch envelope := *e; r.IntN(8) {
