@@ -4,11 +4,14 @@ package explore
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
 )
 
 // Reconfigurations violate no invariant in random schedules with Byzantine replicas, crashes and partitions.
@@ -77,8 +80,7 @@ func runReconfigurationCases(t *testing.T, sample int, shortTimeout string, prot
 			c := simCatalog()
 			set := []string{"f=1", "clients=3", "topology=lan", "costs=none", "workload.app=kv", "workload.keys=4", "workload.think=3ms", "window.warmup=0s", "window.measure=100ms", "membership=" + tc.membership, "faults=" + tc.faults}
 			if set = append(set, protocol...); tc.more != "" {
-				// Make the load last longer than the view change. The run ends when the load does, even if the reconfiguration
-				// is unfinished.
+				// Make the load last longer than the view change.
 				set = append(set, "window.measure=400ms", tc.more)
 			}
 			s, err := scenario.Parse("test", []byte("{}"), set...)
@@ -91,6 +93,61 @@ func runReconfigurationCases(t *testing.T, sample int, shortTimeout string, prot
 			require.Equal(t, OK, out.Verdict, out.String())
 			require.Equal(t, want, out.Changes)
 			require.Greater(t, out.Answered, 10)
+		})
+	}
+}
+
+// The load of these schedules often ends before their reconfigurations do.
+func TestPassedScheduleHasCompletedItsReconfigurations(t *testing.T) {
+	c := simCatalog()
+	sp, err := NewSpace(c, "chain", "members")
+	require.NoError(t, err)
+	for seed := range int64(testenv.Size(5, 20)) {
+		s := sp.Draw(900000001 + seed).Scenario
+		out, err := sp.Run(NewSimulator(c), s)
+		require.NoError(t, err)
+		require.Equal(t, OK, out.Verdict, "%s: %s", s.Name, &out)
+		require.Len(t, s.Membership.Changes, out.Changes, s.Name)
+	}
+}
+
+func TestHangingReconfigurationIsReported(t *testing.T) {
+	const operator = protocols.FirstClient + 2 // after the only client and the collector
+	for _, tt := range []struct {
+		name, detail string
+		unreachable  protocols.NodeID
+		from         time.Duration
+	}{
+		{"control", "", protocols.Nobody, 0},
+		{"first change", "reconfiguration 1 of 2 did not finish within 5s", operator, 0},
+		{"change after the load", "reconfiguration 2 of 2 did not finish within 5s", operator, 50 * time.Millisecond},
+		{"new member", "replica 5 did not become a member within 5s", 5, 0},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			c := simCatalog()
+			sp, err := NewSpace(c, "pbft")
+			require.NoError(t, err)
+			s, err := scenario.Parse("test.yaml", []byte(`{protocol: pbft, clients: 1, costs: none, workload: {think: 10ms},
+window: {warmup: 0s, measure: 100ms}, checks: {liveness_bound: 5s},
+membership: {changes: [{at: 1ms, join: [4]}, {at: 99ms, join: [5]}]}}`))
+			require.NoError(t, err)
+			r := NewSimulator(c)
+			r.Configure(func(k *netsim.Config) {
+				if tt.unreachable != protocols.Nobody { // the checker does not know of this fault
+					k.Faults = append(k.Faults, netsim.Fault{
+						Kind: netsim.FaultPartition, At: protocols.Time(tt.from), Nodes: []protocols.NodeID{tt.unreachable},
+					})
+				}
+			})
+			out, err := sp.Run(r, s)
+			require.NoError(t, err)
+			if tt.detail == "" {
+				require.Equal(t, OK, out.Verdict, out.String())
+				return
+			}
+			require.Equal(t, NoProgress, out.Verdict, out.String())
+			require.Equal(t, invariantReconfiguration, out.Invariant)
+			require.Contains(t, out.Detail, tt.detail)
 		})
 	}
 }

@@ -62,8 +62,8 @@ type simulation struct {
 	loads                []load.Load      // the loads of correct clients
 	originalRequestCount int              // requests submitted before the first offerMoreLoad; 0 until then
 	// targetIndex is the index that every correct replica must reach. It is the highest executed index at the time when
-	// all original requests were answered. Later requests are not required, because a Byzantine primary can always
-	// withhold them from one replica until the next checkpoint.
+	// all original requests were answered and all reconfigurations had finished. Later requests are not required,
+	// because a Byzantine primary can always withhold them from one replica until the next checkpoint.
 	targetIndex       uint64
 	plannedFaultCount int  // the number of faults, including those that cannot end before GST
 	stepCount         int  // handler calls so far
@@ -221,13 +221,8 @@ func (x *simulation) run() (Outcome, error) {
 		err = x.awaitSettled(end, bound)
 	}
 	lagging := protocols.Nobody
-	for err == nil && x.certifiedHeights != nil && x.isSettled() {
-		if lagging, err = x.awaitFollowers(); err != nil || lagging != protocols.Nobody || x.isSettled() {
-			break
-		}
-		// A reconfiguration has added a member in the meantime. It gets time to catch up, and then the followers must reach
-		// the blocks of the new epoch too.
-		err = x.awaitSettled(x.Sim.Now().Add(bound), bound)
+	if err == nil && x.certifiedHeights != nil && x.isSettled() {
+		lagging, err = x.awaitFollowers()
 	}
 	exhausted := x.stepCount >= budgetOverrunFactor*Budget
 	out, ended := x.finishAndCheckSafety(err)
@@ -239,6 +234,7 @@ func (x *simulation) run() (Outcome, error) {
 		out.Verdict, out.Invariant = Undecided, "budget"
 		out.Detail = fmt.Sprintf("%d events and still %d requests unanswered (%s)", out.Events, out.Requests-out.Answered, x.progress)
 	case x.checkAnswers(&out, bound):
+	case x.checkReconfigurations(&out, bound):
 	case lagging != protocols.Nobody:
 		out.Verdict, out.Invariant, out.Node, out.Detail = NoProgress, "following", lagging, x.describeLag(lagging)
 	case !x.isSettled():
@@ -264,7 +260,9 @@ func (x *simulation) run() (Outcome, error) {
 func (x *simulation) awaitSettled(end protocols.Time, bound time.Duration) (err error) {
 	step, idle := minSettleCheckInterval, time.Duration(0)
 	for round := 0; err == nil && !x.stopped && !x.isSettled() && x.Sim.Now() < end; {
-		if x.countWaitingLoads() > 0 {
+		finished := x.finishedChanges()
+		end = max(end, x.nextChangeAt().Add(bound))
+		if x.countWaitingLoads() > 0 || x.isReconfiguring() { // a reconfiguration must not depend on further load
 			idle = 0
 		} else if idle += step; idle > min(catchUpPause(round), bound/16) {
 			x.offerMoreLoad(1 << min(round, 8))
@@ -272,6 +270,9 @@ func (x *simulation) awaitSettled(end protocols.Time, bound time.Duration) (err 
 		}
 		err = x.advance(min(end, x.Sim.Now().Add(step)))
 		step = max(minSettleCheckInterval, min(2*step, bound/64))
+		if x.finishedChanges() > finished { // the next change, or the new members' catching up, begins only now
+			end = max(end, x.Sim.Now().Add(bound))
+		}
 		// Extend the run to the deadline of the oldest open request. A request may start late, after waiting for a free
 		// client.
 		if x.s.Checks.Timely && x.s.Workload.Kind == workloads.Open {
@@ -383,10 +384,10 @@ const (
 // adding to the missing requests.
 func catchUpPause(round int) time.Duration { return settleTime << min(max(round/2, round-8), 12) }
 
-// isSettled reports whether all requests of correct clients are answered and every correct replica has reached
-// x.targetIndex.
+// isSettled reports whether all requests of correct clients are answered, all reconfigurations have finished, and every
+// correct replica has reached x.targetIndex.
 func (x *simulation) isSettled() bool {
-	if x.countWaitingLoads() > 0 {
+	if x.countWaitingLoads() > 0 || x.isReconfiguring() {
 		return false
 	}
 	if failedLinks(x.s) != nil { // a replica that is disconnected from the leader cannot catch up
