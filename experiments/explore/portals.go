@@ -50,6 +50,19 @@ func (x *simulation) followsProtocol(id protocols.NodeID) bool {
 	return false
 }
 
+// obstructionObserver makes the liveness bound count from the end of a hostile portal's attack and backlog.
+type obstructionObserver struct{ x *simulation }
+
+// Observe implements protocols.Observer.
+func (o obstructionObserver) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+	if ev.Note == portalsim.NoteObstruction && o.x.Lies(node) {
+		o.x.liveness.Postpone(at, "a hostile portal last delayed them")
+	}
+}
+
+// Finish implements protocols.Observer.
+func (obstructionObserver) Finish(protocols.Time) []protocols.Violation { return nil }
+
 func portalNode(i int) scenario.Node { return scenario.Node("g" + strconv.Itoa(i)) }
 
 // drawPortals replaces the load of a combined schedule by the marketplace behind portals, which may crash.

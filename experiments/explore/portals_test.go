@@ -3,13 +3,17 @@
 package explore
 
 import (
+	"os"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/app/bundle"
 	"github.com/edgebft/edgebft/internal/measure/portalsim"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
 )
 
 func TestPortalSchedulesDrawAdversariesAndLargeBundles(t *testing.T) {
@@ -48,6 +52,43 @@ adversaries: [{nodes: [g0], attack: hostile-portal, options: {large: 8}}]}`))
 
 	s.Adversaries[0].Nodes[0] = replicaNode(0)
 	require.ErrorContains(t, checkSupportedKeys(s), "name a portal")
+}
+
+// In this schedule, the forged bundles wait behind a censoring leader for longer than the liveness bound.
+func TestLivenessBoundCountsFromTheEndOfAHostileBacklog(t *testing.T) {
+	const file = "testdata/found/quorum-backlog-of-a-hostile-portal.json"
+	data, err := os.ReadFile(file)
+	require.NoError(t, err)
+	sp, err := NewSpace(simCatalog(), "quorum")
+	require.NoError(t, err)
+	// run pauses the devices, without the checker's knowledge. It also returns the time from which the bound counted.
+	run := func(pauseAt protocols.Time, pause time.Duration) (Outcome, protocols.Time) {
+		s, err := scenario.Parse(file, data, "checks.liveness_bound=30s")
+		require.NoError(t, err)
+		require.NoError(t, s.Resolve(sp.catalog))
+		r := NewSimulator(sp.catalog)
+		r.Configure(func(k *netsim.Config) {
+			if pause > 0 {
+				k.Faults = append(k.Faults, netsim.Fault{
+					Kind: netsim.FaultPause, At: pauseAt, For: pause, Nodes: []protocols.NodeID{protocols.FirstClient},
+				})
+			}
+		})
+		x := &simulation{s: s, progress: newProgressTracker(s)}
+		require.NoError(t, x.build(r))
+		out, err := x.run()
+		require.NoError(t, err)
+		return out, x.liveness.Start()
+	}
+	out, backlogEnd := run(0, 0)
+	require.Equal(t, OK, out.Verdict, out.String())
+	require.Greater(t, time.Duration(backlogEnd), 20*time.Second, "the backlog outlasts the attack of 5 s")
+
+	out, start := run(backlogEnd, maxTimelyWait+time.Second)
+	require.Equal(t, backlogEnd, start)
+	require.Equal(t, NoProgress, out.Verdict, out.String())
+	require.Equal(t, "liveness", out.Invariant)
+	require.Contains(t, out.Detail, "30s after a hostile portal last delayed them")
 }
 
 // A concentrator must not send its full batches one at a time. Each request waits up to 13 s in this schedule, so four

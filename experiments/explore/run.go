@@ -156,6 +156,9 @@ func (x *simulation) build(r *Simulator) error {
 	if x.market != nil {
 		observers = append(observers, x.market)
 	}
+	if s.Gateways != nil {
+		observers = append(observers, obstructionObserver{x})
+	}
 	if s.Gossip.Tiered() { // package assembly already checks the followers' state roots and convictions
 		x.certifiedHeights = newCertifiedHeights(x)
 		x.serviceChecker = newServiceChecker(x)
@@ -273,6 +276,7 @@ func (x *simulation) awaitSettled(end protocols.Time, bound time.Duration) (err 
 		if x.finishedChanges() > finished { // the next change, or the new members' catching up, begins only now
 			end = max(end, x.Sim.Now().Add(bound))
 		}
+		end = max(end, x.liveness.Start().Add(bound))
 		// Extend the run to the deadline of the oldest open request. A request may start late, after waiting for a free
 		// client.
 		if x.s.Checks.Timely && x.s.Workload.Kind == workloads.Open {
@@ -287,7 +291,8 @@ func (x *simulation) checkAnswers(out *Outcome, bound time.Duration) bool {
 	switch late, isLate := x.liveness.Violation(); {
 	case x.countWaitingLoads() > 0:
 		out.Verdict, out.Invariant = NoProgress, "liveness"
-		out.Detail = fmt.Sprintf("%d of %d requests unanswered %s after GST (%s)", out.Requests-out.Answered, out.Requests, bound.Round(time.Millisecond), x.progress)
+		out.Detail = fmt.Sprintf("%d of %d requests unanswered %s after %s (%s)",
+			out.Requests-out.Answered, out.Requests, bound.Round(time.Millisecond), x.liveness.StartName(), x.progress)
 	case isLate:
 		out.Verdict, out.Invariant, out.At, out.Node = NoProgress, late.Invariant, late.At, late.Node
 		out.Detail = fmt.Sprintf("%s (%s)", late.Detail, x.progress)
@@ -299,7 +304,7 @@ func (x *simulation) checkAnswers(out *Outcome, bound time.Duration) bool {
 func (x *simulation) explainStall(out *Outcome) {
 	stats := x.Sim.Stats()
 	out.Detail += "; " + stats.Rejections()
-	out.Stalled = max(x.progress.lastAnswerAt, protocols.Time(CalmAt(x.s)), 1)
+	out.Stalled = max(x.progress.lastAnswerAt, x.liveness.Start(), 1)
 	if x.serviceChecker != nil && x.serviceChecker.violation != nil &&
 		x.serviceChecker.violation.Invariant == out.Invariant {
 		out.Stalled = max(out.At.Add(-x.serviceChecker.termLength), 1)

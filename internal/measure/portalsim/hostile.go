@@ -15,6 +15,11 @@ import (
 // Hostile is the name of the attack that [HostileAttack] returns.
 const Hostile = "hostile-portal"
 
+// NoteObstruction is the note of an event with which a hostile portal reports that it has delayed its devices until
+// now. The portal emits it for each request that it receives during its attack, and then for each commit that shortens
+// its queue, up to the last forged bundle. A portal whose queue is stuck emits nothing.
+const NoteObstruction = "portal obstructs its devices"
+
 // HostileAttack returns an attack in which a portal drops, delays, replays and forges its devices' transactions. The
 // portal remains a correct client of the protocol, so a checker can replay its requests.
 func HostileAttack() protocols.Attack {
@@ -40,6 +45,7 @@ type hostilePortal struct {
 	attackEnd        protocols.Time
 	largeBundlesLeft int // how many more bundles to send at or just above a size limit
 
+	backlog           int      // the number of forged bundles that are queued or in flight
 	seenTransactions  [][]byte // candidates for replay and forgery
 	delayedDeliveries []func() // indexed by the timer's argument
 }
@@ -48,26 +54,32 @@ func (*hostilePortal) Env(_ int, inner protocols.Env) protocols.Env { return inn
 
 func (h *hostilePortal) Node(_ int, inner protocols.Node) protocols.Node {
 	if p, ok := inner.(*portal); ok {
-		h.portal = p
+		h.portal, h.backlog = p, 0 // a restart empties the queue
+		p.onCommit = func(transactions int) {
+			if h.backlog > 0 && transactions > 0 { // clock ticks skip the queue
+				h.reportObstruction()
+			}
+		}
 		return h
 	}
 	return inner
 }
 
-func (h *hostilePortal) hasStopped() bool { return h.env.Now() >= h.attackEnd }
+func (h *hostilePortal) reportObstruction() {
+	h.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Note: NoteObstruction})
+}
 
 func (h *hostilePortal) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	post, ok := m.(*gateway.Submit)
-	if !ok || h.hasStopped() || len(decodeBody(post.Op)) == 0 {
+	if !ok || h.env.Now() >= h.attackEnd || len(decodeBody(post.Op)) == 0 {
 		h.portal.Receive(e, m, v)
 		return
 	}
 	h.seenTransactions = append(h.seenTransactions, decodeBody(post.Op)...)
 	r := h.env.Rand()
-	// Bundles that are still queued when the attack stops are dropped. Each would otherwise take a separate request, and
-	// prolong the attack by delaying the devices' transactions.
-	if r.IntN(2) == 0 && h.batcher.Add(batcher.Submission{Op: h.randomBundle(), Expired: h.hasStopped}) == nil {
-		h.batcher.Flush(h.env.Now())
+	h.reportObstruction()
+	if r.IntN(2) == 0 {
+		h.submitForgedBundle()
 	}
 	switch envelope := *e; r.IntN(8) {
 	case 0: // drop the request
@@ -76,6 +88,15 @@ func (h *hostilePortal) Receive(e *protocols.Envelope, m protocols.Message, v pr
 		h.delayedDeliveries = append(h.delayedDeliveries, func() { h.portal.Receive(&envelope, m, v) })
 	default:
 		h.portal.Receive(e, m, v)
+	}
+}
+
+// submitForgedBundle queues a bundle, which stays queued when the attack stops. Each such bundle needs a separate
+// request, so the backlog can delay the devices' transactions for much longer than the attack lasts.
+func (h *hostilePortal) submitForgedBundle() {
+	if h.batcher.Add(batcher.Submission{Op: h.randomBundle(), OnResult: func([]byte, error) { h.backlog-- }}) == nil {
+		h.backlog++
+		h.batcher.Flush(h.env.Now())
 	}
 }
 

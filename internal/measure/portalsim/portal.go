@@ -60,6 +60,8 @@ type portal struct {
 	batcher *batcher.Batcher
 	ledger  *ledger
 	relays  *relayService // nil without Config.Federation
+	// onCommit, if set, is called with the number of transactions in each committed request.
+	onCommit func(transactions int)
 
 	openRequests map[protocols.NodeID]map[uint64]bool // by host and request number
 	pendingTxs   map[string]*transaction              // by encoded transaction
@@ -101,6 +103,9 @@ func newPortal(c *Config, id protocols.NodeID, index int) *portal {
 		OnCommit: func(view uint64, transactions, size int) {
 			c.Gateways.AddStats(gateway.Stats{Requests: 1, Bytes: uint64(size), Transactions: uint64(transactions)})
 			c.OnCommit(id, view, transactions)
+			if p.onCommit != nil {
+				p.onCommit(transactions)
+			}
 		},
 	})
 	p.Follower = follow.New(follow.Config{
