@@ -22,7 +22,8 @@ const (
 	// ForkII means that the replica's prepare log belongs to a later view than a commit log entry, and differs from the
 	// initial log of that later view.
 	ForkII
-	// Equivocation means that the replica signed two VIEW-CHANGEs for one view. This kind is not in the paper.
+	// Equivocation means that the replica signed two VIEW-CHANGEs for one view, neither with the flag Forgot. This kind
+	// is not in the paper.
 	Equivocation
 )
 
@@ -111,8 +112,15 @@ func contradictionKind(m *ViewChange, e *Entry) uint8 {
 	return 0
 }
 
-// findFaults looks for faulty senders in a set of VIEW-CHANGEs that is sorted by sender. For each sender it returns any
-// equivocations, at most one other proven fault, and at most one suspected FORK-II.
+// spansIncarnations reports whether a is a pair of VIEW-CHANGEs that a correct replica can sign before and after a disk
+// loss. Such a pair is not an accusation. It still excludes its sender from the view change, because releases up to 0.5
+// exclude it, and all active replicas must confirm the same set.
+func (a *Accusation) spansIncarnations() bool {
+	return a.Kind == Equivocation && (a.Changes[0].Forgot || a.Changes[1].Forgot)
+}
+
+// findFaults looks for faulty senders in a set of VIEW-CHANGEs that is sorted by sender. For each VIEW-CHANGE it returns
+// at most one equivocation, one other proven fault, and one suspected FORK-II.
 func findFaults(view uint64, set []*ViewChange) (proven, suspected []Accusation) {
 	// base is the slot of the highest checkpoint. A FORK-II at or below it is harmless, and the evidence for it has
 	// been pruned.
@@ -122,11 +130,13 @@ func findFaults(view uint64, set []*ViewChange) (proven, suspected []Accusation)
 	}
 	for i, m := range set {
 		if i+1 < len(set) && set[i+1].Replica == m.Replica {
+			// Prefer a second message without the flag Forgot, so that a flagged one cannot hide an equivocation.
+			j := slices.IndexFunc(set[i+1:], func(o *ViewChange) bool { return o.Replica == m.Replica && !o.Forgot })
 			proven = append(proven, Accusation{
-				Kind: Equivocation, View: view, Accused: m.Replica, Changes: []ViewChange{*m, *set[i+1]},
+				Kind: Equivocation, View: view, Accused: m.Replica, Changes: []ViewChange{*m, *set[i+1+max(j, 0)]},
 			})
 		}
-		if i > 0 && set[i-1].Replica == m.Replica {
+		if i > 0 && set[i-1].Replica == m.Replica && !m.Forgot && !set[i-1].Forgot { // the sender is already accused
 			continue
 		}
 		forkSuspected := false
@@ -223,6 +233,9 @@ func (a *Accusation) Verify(h protocols.Hasher, path string, check func(*protoco
 	if a.Kind == Equivocation {
 		if o.Replica != m.Replica || o.digest(h) == m.digest(h) {
 			return errors.New("accusation: these are not two different VIEW-CHANGEs of one replica")
+		}
+		if a.spansIncarnations() {
+			return errors.New("accusation: a replica that lost its disk may sign a second VIEW-CHANGE")
 		}
 		return nil
 	}

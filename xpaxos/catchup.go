@@ -203,6 +203,9 @@ func (x *Replica) onStatus(from protocols.NodeID, m *Status) {
 			x.sendBudgeted(from, c.newView, x.view, 0)
 		}
 	}
+	if !m.Forgot && x.group.Has(from) && slices.Contains(m.Changes, x.env.Self()) {
+		x.joinViewChangeLate()
+	}
 	switch {
 	case !x.group.Has(from):
 		x.sendEntries(from, m.Committed)

@@ -3,6 +3,7 @@
 package xpaxos
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -57,7 +58,9 @@ func (x *Replica) detectFaults() {
 	c.accused = make(map[protocols.NodeID]bool)
 	for i := range proven {
 		c.accused[proven[i].Accused] = true
-		x.accuse(&proven[i])
+		if !proven[i].spansIncarnations() {
+			x.accuse(&proven[i])
+		}
 	}
 	asked := false
 	for i := range suspected {
@@ -95,6 +98,11 @@ func (x *Replica) sendConfirm() {
 		x.suspect("too few VIEW-CHANGEs of replicas that are not accused", protocols.Nobody)
 		return
 	}
+	chosen := selectLog(rest)
+	if chosen.dropsCommitOf(c.mergedViewChanges, rest) {
+		x.suspect("only an excluded replica reports a commit", protocols.Nobody)
+		return
+	}
 	c.unaccusedViewChanges = rest
 	if c.ownConfirm != nil && c.ownConfirm.Digest != d {
 		x.suspect("an earlier life has confirmed something else", protocols.Nobody)
@@ -103,7 +111,6 @@ func (x *Replica) sendConfirm() {
 	m := &Confirm{View: x.view, Digest: d, Replica: x.env.Self()}
 	m.Signature = auth.Sign(TagConfirm, m.digest(auth))
 	c.ownConfirm = m
-	chosen := selectLog(rest)
 	o := Origin{View: x.view, End: chosen.checkpoint.Seq + uint64(len(chosen.batchDigests))}
 	for _, f := range c.vcFinals {
 		o.Finals = append(o.Finals, *f)
@@ -113,6 +120,38 @@ func (x *Replica) sendConfirm() {
 	c.confirms[x.group.Members.Index(m.Replica)] = m
 	x.multicast(x.group.Members, m)
 	x.selectLogIfConfirmed()
+}
+
+// dropsCommitOf reports whether s, the selection from kept, omits a commit or checkpoint that one of the other
+// VIEW-CHANGEs in all proves. A replica that has recovered from disk loss can be excluded although it is correct, and it
+// may be the only correct holder of a commit. A Byzantine replica cannot use this rule to end views: it holds no commit
+// that is missing from the prepare logs of the correct replicas that signed it.
+func (s *selectedLog) dropsCommitOf(all, kept []*ViewChange) bool {
+	committedSince := func(view, seq uint64) bool {
+		return slices.ContainsFunc(kept, func(m *ViewChange) bool {
+			i, ok := slices.BinarySearchFunc(m.Log, seq, func(e Entry, seq uint64) int { return cmp.Compare(e.Seq, seq) })
+			return ok && m.Log[i].View >= view
+		})
+	}
+	base := s.checkpoint.Seq
+	for _, m := range all {
+		if slices.Contains(kept, m) {
+			continue
+		}
+		for seq := base + 1; seq <= m.Stable.Seq; seq++ {
+			if !committedSince(m.Stable.View, seq) {
+				return true
+			}
+		}
+		for i := range m.Log {
+			e := &m.Log[i]
+			if e.Seq > base && !committedSince(e.View, e.Seq) &&
+				(e.Seq-base > uint64(len(s.batchDigests)) || s.batchDigests[e.Seq-base-1] != e.Digest) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // onConfirm handles VC-CONFIRM.

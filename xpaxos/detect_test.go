@@ -384,13 +384,14 @@ func FuzzAccusation(f *testing.F) {
 	zero, one := auth.New(ring.Keys(0), "", nil), auth.New(ring.Keys(1), "", nil)
 	batch := protocols.Digest{1}
 	proposal := zero.Sign(TagPrepare, prepareDigest(s, 0, 1, batch))
-	hides, forgot, shows := ViewChange{View: 1}, ViewChange{View: 1, Forgot: true}, ViewChange{
+	second := ViewChange{View: 1, Prepares: []Chosen{{Seq: 1, Digest: batch, Signature: proposal}}}
+	hides, shows := ViewChange{View: 1}, ViewChange{
 		View: 1, Replica: 1, Prepares: []Chosen{{Seq: 1, Digest: batch, Signature: proposal}},
 		Log: []Entry{{Seq: 1, Digest: batch, Signers: nodes{0, 1}, Signatures: [][]byte{proposal, one.Sign(TagCommit, commitDigest(s, 0, 1, batch, protocols.Digest{}))}}},
 	}
-	hides.Signature, forgot.Signature, shows.Signature = zero.Sign(TagViewChange,
-		hides.digest(s)), zero.Sign(TagViewChange, forgot.digest(s)), one.Sign(TagViewChange, shows.digest(s))
-	for _, a := range []*Accusation{{Kind: StateLoss, View: 1, Seq: 1, Changes: []ViewChange{hides, shows}}, {Kind: Equivocation, View: 1, Changes: []ViewChange{hides, forgot}}} {
+	hides.Signature, second.Signature, shows.Signature = zero.Sign(TagViewChange,
+		hides.digest(s)), zero.Sign(TagViewChange, second.digest(s)), one.Sign(TagViewChange, shows.digest(s))
+	for _, a := range []*Accusation{{Kind: StateLoss, View: 1, Seq: 1, Changes: []ViewChange{hides, shows}}, {Kind: Equivocation, View: 1, Changes: []ViewChange{hides, second}}} {
 		require.True(f, s.accepts(a))
 		f.Add(encode(a))
 	}

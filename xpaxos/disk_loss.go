@@ -14,8 +14,14 @@ import (
 // Invariant: the replica never contradicts an earlier incarnation. A correct replica ends a view only after n-t
 // replicas have entered it (see suspectIfBarred and quorumEnteredView), and one of those is among any n-t that answer.
 // So if v is the highest reported view, no earlier incarnation got beyond v+1, or beyond v if all active replicas of v
-// answer that they are still in v. Up to that view, the replica signs only the SUSPECTs that end the views in which it
-// would be active. Here v+1 stands for the successor of v in viewOrder.
+// answer that they are still in v. Up to that view, the replica is barred: it casts no vote, and ends the views in which
+// it would be active. Here v+1 stands for the successor of v in viewOrder.
+//
+// Invariant: once recovered, the replica reports its log in every view change. The bar rests on unproved answers, so it
+// must not withhold the log. In a barred view the VIEW-CHANGE has the flag Forgot, which makes it a supplement to any
+// VIEW-CHANGE of an earlier incarnation. Either one holds every commit that the replica contributed to, because it
+// contributes to none while it is barred. A false Recall.Last therefore costs only view changes: the bar ends at most n+1
+// views after the view in which it was set, also if a correct replica passed the value on.
 //
 // Invariant: the recovered log holds every commit that an earlier incarnation contributed to. Such a commit is in the
 // logs of all other active replicas of its view. One of them is among the replicas that answer, and it has left that
@@ -28,7 +34,7 @@ import (
 type diskLoss struct {
 	viewUnknown   bool      // set until firstSafeView has been determined
 	logIncomplete bool      // set while the commit log may lack entries
-	firstSafeView uint64    // the first view in which the replica may sign
+	firstSafeView uint64    // the first view in which the replica may be active
 	recalls       []*Recall // the RECALLs received in the current view, indexed by replica
 	// recallDeadline is 2Δ after the first repetition of the request for the missing RECALLs, or 0 before that. The
 	// original request does not count, because a peer's rate limit may drop it during a view change.
@@ -39,7 +45,7 @@ type diskLoss struct {
 
 func (l *diskLoss) recovering() bool { return l.viewUnknown || l.logIncomplete }
 
-// barredFrom reports whether the replica is forbidden to sign in a view.
+// barredFrom reports whether the replica is forbidden to be active in a view.
 func (l *diskLoss) barredFrom(view uint64) bool {
 	return l.viewUnknown || l.logIncomplete && !l.legacyLog || view < l.firstSafeView
 }
@@ -272,6 +278,19 @@ func (m *ViewChange) lastPreparedSlot() uint64 {
 		return m.Prepares[n-1].Seq
 	}
 	return m.Stable.Seq
+}
+
+// joinViewChangeLate sends the VIEW-CHANGE for a barred view that the replica entered before it had recovered.
+// It is called only when an active replica requests that message, because the view has usually started long ago.
+func (x *Replica) joinViewChangeLate() {
+	if x.viewChange != nil || x.view == 0 || x.diskLoss.recovering() || !x.diskLoss.barredFrom(x.view) ||
+		!x.validViewChange(x.buildViewChange(x.view)) { // invalid if the log shows that the view has started
+		return
+	}
+	m := x.signedViewChange()
+	x.logRecord(&ViewRecord{View: x.view, Change: []ViewChange{*m}})
+	x.startViewChange(m)
+	x.sendViewChange(m)
 }
 
 // rejoinedSignal is a message that a replica posts to itself. It arrives once the recovery from disk loss is durable.

@@ -16,8 +16,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// In the view in which it lost its disk, an active replica signs only a SUSPECT. It recovers in the next view, and is
-// the primary of the view after that. This goes beyond the XFT model, in which it would count as Byzantine forever.
+// In the view in which it lost its disk, an active replica signs only a SUSPECT. It recovers in the next view, where
+// it only reports its log, and is the primary of the view after that. This goes beyond the XFT model, in which it would
+// count as Byzantine forever.
 func TestReplicaRejoinsAfterDiskLoss(t *testing.T) {
 	var signed []string
 	w := newTestCluster(t, setup{
@@ -38,7 +39,7 @@ func TestReplicaRejoinsAfterDiskLoss(t *testing.T) {
 		})},
 	}, netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(10 * hop), For: 10 * hop, Nodes: nodes{1}, Wipe: true})
 	w.Run(t, 1500*hop)
-	require.Equal(t, []string{"SUSPECT 0"}, slices.Compact(signed))
+	require.Equal(t, []string{"SUSPECT 0", "VIEW-CHANGE 1 true"}, slices.Compact(signed))
 	require.Contains(t, w.viewStartedAt, uint64(1))
 	require.Equal(t, diskLoss{firstSafeView: 2}, w.replica(1).diskLoss)
 	require.NoError(t, w.Sim.Inject(crashNow(w, 0)))

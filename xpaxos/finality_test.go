@@ -44,8 +44,9 @@ func TestReaderIsServedBesideSelectiveConfirmers(t *testing.T) {
 
 // Active replica 2 never commits slot 1, and of the passive replicas only replica 4 gets it. Replica 4 loses its disk
 // before or after that, and is barred from view 1 because replica 2 does not answer. Replicas 0 and 1 then drop the
-// slot, which is rolled back. Their signatures and one more would have formed a certificate.
-func TestSlotThatAViewChangeDropsIsNeverSigned(t *testing.T) {
+// slot. It must not be signed before the view change, because an earlier incarnation of replica 4 may have reported an
+// empty log for view 1. None has in this run, so the log of replica 4 preserves the slot.
+func TestSlotThatOnlyABarredReplicaHoldsIsNotSigned(t *testing.T) {
 	const request, amnesia = 4 * time.Second, 8 * time.Second
 	for _, wipe := range []time.Duration{time.Second, request + time.Second} {
 		var events cluster.Events
@@ -74,6 +75,6 @@ func TestSlotThatAViewChangeDropsIsNeverSigned(t *testing.T) {
 		})
 		w.Run(t, 30*time.Second)
 		w.Finish(t, 0)
-		require.NotEmpty(t, events.At(4).Of(protocols.EventRolledBack), "disk loss at %v", wipe)
+		require.Empty(t, events.At(4).Of(protocols.EventRolledBack), "disk loss at %v", wipe)
 	}
 }

@@ -113,7 +113,15 @@ func MessageTypes() []protocols.MessageType {
 	}
 	sealed := func(mt protocols.MessageType, s protocols.Seal) protocols.MessageType { mt.Seal = s; return mt }
 	in := func(mt protocols.MessageType, c protocols.Class) protocols.MessageType { mt.Class = c; return mt }
-	once := func(mt protocols.MessageType) protocols.MessageType { mt.Once = mt.Round; return mt }
+	once := func(mt protocols.MessageType) protocols.MessageType {
+		mt.Once = func(m wire) protocols.Round {
+			if v, ok := m.(*ViewChange); ok && v.Forgot { // supplements the message of an earlier incarnation
+				return protocols.Round{}
+			}
+			return mt.Round(m)
+		}
+		return mt
+	}
 	record := func(tag protocols.Tag, name string, mk func() wire) protocols.MessageType {
 		return protocols.MessageType{Tag: tag, Name: name, Class: protocols.ClassOrder, New: mk, Record: true}
 	}

@@ -184,8 +184,8 @@ type Proof struct {
 type ViewChange struct {
 	View    uint64
 	Replica protocols.NodeID
-	// Forgot is set if the sender lost its disk, so that its log may be incomplete. Only old releases sign such a
-	// VIEW-CHANGE; later releases complete their recovery first.
+	// Forgot is set if the sender lost its disk, and is still recovering (in a RECALL) or is barred from View. An earlier
+	// incarnation may then have signed another VIEW-CHANGE for View. The log counts, but not towards the quorum of n-t.
 	Forgot bool
 	Stable Proof
 	Log    []Entry `msg:",limit=65536"`

@@ -277,7 +277,7 @@ func (x *Replica) replayView(m *ViewRecord) {
 	clear(x.checkpoints.votes)
 	if len(m.Change) > 0 {
 		own := m.Change[0]
-		x.diskLoss.legacyLog = x.diskLoss.legacyLog || own.Forgot
+		x.diskLoss.legacyLog = x.diskLoss.legacyLog || own.Forgot && x.diskLoss.recovering()
 		x.viewChange = x.newViewChangeState(&own)
 		if x.active() {
 			x.phase = changingView

@@ -49,10 +49,9 @@ func (x *Replica) enterView(rec *ViewRecord) {
 	x.env.Emit(protocols.Event{
 		Kind: protocols.EventViewChange, View: x.view, Peer: x.group.Primary, Note: x.roleNote(),
 	})
-	if x.diskLoss.barredFrom(x.view) { // an earlier incarnation may have sent a VIEW-CHANGE; see diskLoss
+	if x.diskLoss.recovering() {
 		x.logRecord(rec)
 		x.broadcastSuspects(rec.Suspects)
-		x.multicast(x.cfg.Replicas, x.status())
 	} else {
 		m := x.signedViewChange()
 		rec.Change = []ViewChange{*m}
@@ -60,6 +59,9 @@ func (x *Replica) enterView(rec *ViewRecord) {
 		x.broadcastSuspects(rec.Suspects)
 		x.startViewChange(m)
 		x.sendViewChange(m)
+	}
+	if x.diskLoss.barredFrom(x.view) { // STATUS announces the view to all replicas, and requests any missing RECALLs
+		x.multicast(x.cfg.Replicas, x.status())
 	}
 	x.handleDeferred()
 	x.catchUp.progressCount++
@@ -82,6 +84,7 @@ func (x *Replica) buildViewChange(view uint64) *ViewChange {
 func (x *Replica) signedViewChange() *ViewChange {
 	auth := x.env.Auth()
 	m := x.buildViewChange(x.view)
+	m.Forgot = x.diskLoss.barredFrom(x.view) // an earlier incarnation may have signed another; see diskLoss
 	m.Signature = auth.Sign(TagViewChange, m.digest(auth))
 	return m
 }
@@ -170,7 +173,7 @@ func (x *Replica) onViewChange(m *ViewChange) {
 
 // trySendVCFinal sends VC-FINAL once all n VIEW-CHANGEs have arrived, or n-t have arrived and 2Δ have elapsed. The wait
 // is needed for safety: the only correct and synchronous replica that holds a committed request may not be among the
-// first n-t. A replica that lost its disk does not count towards n-t.
+// first n-t. A VIEW-CHANGE with the flag Forgot contributes its log, but does not count towards n-t.
 func (x *Replica) trySendVCFinal() {
 	c := x.viewChange
 	if c == nil || c.ownVCFinal != nil || !x.active() || x.phase != changingView {
