@@ -77,3 +77,68 @@ window: {measure: 1s, warmup: 0s}, gossip: {content: blocks, nodes: 1}}`))
 		require.Equal(t, want, out.Invariant, out.String())
 	}
 }
+
+// Replicas 0, 1 and 2 are the witnesses of view 0. Replica 2 then loses its disk, recovers in view 2, and enters view 3.
+func TestFinalityTracksRequestsAcrossDiskLoss(t *testing.T) {
+	const second = protocols.Time(time.Second)
+	event := func(o *finalityChecker, at protocols.Time, node protocols.NodeID, ev protocols.Event) {
+		o.Observe(at, node, &ev)
+	}
+	execute := func(o *finalityChecker, id protocols.NodeID) {
+		event(o, 1, id, protocols.Event{Kind: protocols.EventExecuted, Client: protocols.FirstClient, Timestamp: 1, Index: 1})
+	}
+	for tracked, track := range map[string]func(*finalityChecker){
+		"acknowledged request": func(o *finalityChecker) {
+			for id := range protocols.NodeID(3) {
+				execute(o, id)
+			}
+			event(o, 2, protocols.FirstClient, protocols.Event{Kind: protocols.EventAccepted, Timestamp: 1})
+			execute(o, 3) // too late to count
+		},
+		"final slot": func(o *finalityChecker) {
+			event(o, 1, 0, protocols.Event{Kind: protocols.EventProtocol, Note: commitNote, Seq: 1, Index: 1})
+			for _, from := range (protocols.Group{1, 2}) {
+				o.onStep(netsim.Transit{At: 1, From: from, To: 0, Message: &smr.Confirm{Position: 1}})
+			}
+			event(o, 2, 0, protocols.Event{Kind: protocols.EventFinal, Index: 1})
+		},
+	} {
+		crashAt := func(at protocols.Time) func(*finalityChecker) {
+			return func(o *finalityChecker) {
+				o.System(&protocols.SystemEvent{Kind: protocols.SystemCrash, At: at, Node: 2})
+				o.Restarted(2)
+			}
+		}
+		emit := func(node protocols.NodeID, ev protocols.Event) func(*finalityChecker) {
+			return func(o *finalityChecker) { event(o, second, node, ev) }
+		}
+		for name, c := range map[string]struct {
+			before, after func(*finalityChecker) // relative to entering view 3
+			ok            bool
+		}{
+			"silent": {},
+			"sends its log": {after: func(o *finalityChecker) {
+				o.Sent(2*second, 2, "", xpaxos.Messages().Lookup(xpaxos.TagViewChange), &xpaxos.ViewChange{View: 3, Forgot: true})
+			}, ok: true},
+			"crashes at once":          {after: crashAt(2*second + 1), ok: true},
+			"crashes much later":       {after: crashAt(10 * second)},
+			"is recovering again":      {before: emit(2, protocols.Event{Kind: protocols.EventProtocol, Note: protocols.NoteLost}), ok: true},
+			"a later view has started": {before: emit(0, protocols.Event{Kind: protocols.EventNewView, View: 2}), ok: true},
+			"skips to a checkpoint":    {before: emit(0, protocols.Event{Kind: protocols.EventCheckpoint, View: 3}), ok: true},
+		} {
+			o := newFinalityChecker(5, 2, func(id protocols.NodeID) bool { return id == 1 })
+			track(o)
+			event(o, 3, 2, protocols.Event{Kind: protocols.EventProtocol, Note: protocols.NoteLost})
+			event(o, 4, 2, protocols.Event{Kind: protocols.EventViewChange, View: 2})
+			event(o, 5, 2, protocols.Event{Kind: protocols.EventProtocol, Note: protocols.NoteRecovered})
+			if c.before != nil {
+				c.before(o)
+			}
+			event(o, 2*second, 2, protocols.Event{Kind: protocols.EventViewChange, View: 3})
+			if c.after != nil {
+				c.after(o)
+			}
+			require.Equal(t, c.ok, len(o.Finish(60*second)) == 0, "%s: %s", tracked, name)
+		}
+	}
+}
