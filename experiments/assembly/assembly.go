@@ -125,8 +125,8 @@ func (p *Parts) Begin(s *scenario.Scenario, o Options) (*Assembly, error) {
 	return a, nil
 }
 
-// diskLossesAreSequential reports whether the scenario has several disk losses, and each happens only after the replica
-// with the previous loss has recovered.
+// diskLossesAreSequential reports whether the scenario has disk losses, and each happens only after the replica with
+// the previous loss has recovered.
 func diskLossesAreSequential(s *scenario.Scenario) bool {
 	var wiped []scenario.Node
 	single := *s
@@ -142,7 +142,14 @@ func diskLossesAreSequential(s *scenario.Scenario) bool {
 		}
 		wiped = append(wiped, f.Nodes[0])
 	}
-	return len(wiped) > 1
+	return len(wiped) > 0
+}
+
+// diskLossesAreDetected reports whether a replica notices each of its disk losses, so that it recovers from them.
+func diskLossesAreDetected(s *scenario.Scenario) bool {
+	undetected := *s
+	undetected.Faults = slices.DeleteFunc(slices.Clone(s.Faults), func(f scenario.Fault) bool { return f.Disk == "wipe" })
+	return len(undetected.Forgetful()) == 0
 }
 
 // kernelConfig translates the scenario's network keys into a simulator configuration.
@@ -269,7 +276,7 @@ func (a *Assembly) Anarchy() (*observe.Anarchy, error) {
 	}
 	return observe.NewAnarchy(observe.AnarchyConfig{
 		N: s.N, T: s.F, Delta: s.Options.Resolved.Duration(protocols.DeltaOption), Adversary: a.Lies, Volatile: s.Volatile(),
-		Recovers: diskLossesAreSequential(s),
+		Recovers: diskLossesAreDetected(s),
 	})
 }
 

@@ -36,5 +36,9 @@ func TestDiskLossesInTurnAreNotAnarchy(t *testing.T) {
 	require.False(t, out.Anarchy)
 	require.True(t, run("xpaxos", first+wipe+"nodes: [1]}").Anarchy, "two losses at once")
 	require.True(t, run("xpaxos", inTurn+", {kind: crash, at: 1s, for: 1s, nodes: [2]}").Anarchy, "a crash during a recovery")
+	const laterCrash = "{kind: crash, at: 10s, for: 1s, nodes: [2]}"
+	require.False(t, run("xpaxos", first+laterCrash).Anarchy, "a crash after the only recovery")
+	require.False(t, run("xpaxos", first+"{kind: crash, disk: wipe, for: 1ms, at: 10s, nodes: [1]}").Anarchy, "losses far apart")
+	require.True(t, run("xpaxos", "{kind: crash, disk: forget, for: 1ms, at: 1s, nodes: [0]}, "+laterCrash).Anarchy, "undetected loss")
 	require.Equal(t, Violation, run("unordered", inTurn).Verdict, "the wiped replicas are checked")
 }
