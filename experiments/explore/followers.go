@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
@@ -40,6 +41,15 @@ func (t *heightTimeline) add(at protocols.Time, height uint64) {
 	}
 }
 
+// lowerTo removes the heights above the given height.
+func (t *heightTimeline) lowerTo(height uint64) {
+	if i := slices.IndexFunc(*t, func(h timedHeight) bool { return h.height > height }); i >= 0 {
+		at := (*t)[i].at
+		*t = (*t)[:i]
+		t.add(at, height)
+	}
+}
+
 func (t heightTimeline) heightAt(at protocols.Time) uint64 {
 	if i := sort.Search(len(t), func(i int) bool { return t[i].at > at }); i > 0 {
 		return t[i-1].height
@@ -62,6 +72,9 @@ type certifiedHeights struct {
 	ledgerHeights   heightTimeline
 	heightByReplica []uint64
 	finalIndexes    []uint64 // the highest final index of each replica
+	// certificateEpochs holds the epoch of each replica's last certificate, and reachedIndexes the highest index that it
+	// has executed or adopted.
+	certificateEpochs, reachedIndexes []uint64
 	// requestPositions maps each request to the lowest position at which a correct replica has executed it.
 	// maxAcknowledgedPosition is the highest such position whose result a correct client has accepted.
 	requestPositions        map[protocols.RequestKey]uint64
@@ -72,6 +85,7 @@ func newCertifiedHeights(x *simulation) *certifiedHeights {
 	return &certifiedHeights{
 		isFaulty: func(id protocols.NodeID) bool { return !x.Correct(id) }, heightByReplica: make([]uint64, x.s.Machines()),
 		finalIndexes: make([]uint64, x.s.Machines()), requestPositions: make(map[protocols.RequestKey]uint64),
+		certificateEpochs: make([]uint64, x.s.Machines()), reachedIndexes: make([]uint64, x.s.Machines()),
 	}
 }
 
@@ -81,6 +95,18 @@ func (c *certifiedHeights) Observe(at protocols.Time, node protocols.NodeID, e *
 	case e.Kind == protocols.EventExecuted:
 		key := protocols.RequestKey{Client: e.Client, Timestamp: e.Timestamp}
 		c.requestPositions[key] = min(cmp.Or(c.requestPositions[key], e.Index), e.Index)
+		if node.IsReplica() {
+			c.reachedIndexes[node] = max(c.reachedIndexes[node], e.Index)
+		}
+	case e.Kind == protocols.EventTransfer && node.IsReplica():
+		// A replica that enters an epoch by state transfer has neither the blocks that it skips, nor the certificates that
+		// it collected for them in an earlier epoch. Such a block stays certified only if another correct replica has a
+		// certificate.
+		if epoch.OfPath(e.Path) > c.certificateEpochs[node] {
+			c.heightByReplica[node] = min(c.heightByReplica[node], c.reachedIndexes[node])
+			c.ledgerHeights.lowerTo(slices.Max(c.heightByReplica))
+		}
+		c.reachedIndexes[node] = max(c.reachedIndexes[node], e.Index)
 	case e.Kind == protocols.EventFinal && node.IsReplica():
 		c.finalIndexes[node] = max(c.finalIndexes[node], e.Index)
 	case e.Kind == protocols.EventAccepted:
@@ -88,6 +114,7 @@ func (c *certifiedHeights) Observe(at protocols.Time, node protocols.NodeID, e *
 	case e.Kind == protocols.EventProtocol && e.Note == smr.Certified:
 		c.ledgerHeights.add(at, e.Index)
 		c.heightByReplica[node] = max(c.heightByReplica[node], e.Index)
+		c.certificateEpochs[node] = epoch.OfPath(e.Path)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 const (
@@ -92,6 +93,30 @@ faults:
 	out, err := x.run()
 	require.NoError(t, err)
 	require.Equal(t, invariantContinuity, out.Invariant, out.String())
+}
+
+// A replica collects the certificate of block 3 in epoch 1, and then adopts the state after that block.
+func TestCertificateOfASkippedBlockEndsWithItsEpoch(t *testing.T) {
+	for name, c := range map[string]struct {
+		executed, peerHeight uint64
+		path                 string
+		height, ledgerHeight uint64
+	}{
+		"skipped in a later epoch":  {2, 1, "e2", 2, 2},
+		"certified at a peer too":   {2, 3, "e2", 2, 3},
+		"skipped in the same epoch": {2, 1, "e1", 3, 3},
+		"executed before":           {3, 1, "e2", 3, 3},
+	} {
+		h := &certifiedHeights{
+			isFaulty: func(protocols.NodeID) bool { return false }, requestPositions: map[protocols.RequestKey]uint64{},
+			heightByReplica: []uint64{0, c.peerHeight}, certificateEpochs: make([]uint64, 2), reachedIndexes: make([]uint64, 2),
+		}
+		h.Observe(1, 0, &protocols.Event{Kind: protocols.EventExecuted, Path: "e1", Index: c.executed})
+		h.Observe(2, 0, &protocols.Event{Kind: protocols.EventProtocol, Path: "e1", Note: smr.Certified, Index: 3})
+		h.Observe(3, 0, &protocols.Event{Kind: protocols.EventTransfer, Path: c.path, Index: 3})
+		require.Equal(t, c.height, h.heightByReplica[0], name)
+		require.Equal(t, heightTimeline{{2, c.ledgerHeight}}, h.ledgerHeights, name)
+	}
 }
 
 func TestGrowthCountsOnlySteadilyRisingLag(t *testing.T) {
