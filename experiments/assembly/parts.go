@@ -6,6 +6,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/cluster/byzantine"
 	"github.com/edgebft/edgebft/internal/measure/portalsim"
+	"github.com/edgebft/edgebft/internal/measure/sessionsim"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
@@ -90,7 +91,7 @@ func (p *Parts) cachedProtocolParts(s *scenario.Scenario) (*protocolParts, error
 	if s.Gossip != nil {
 		t.messageTable = withGossipMessages(t.messageTable, s.Gossip)
 	}
-	t.attacks = byzantine.For(s, e, t.messageTable, portalsim.HostileAttack())
+	t.attacks = byzantine.For(s, e, t.messageTable, portalsim.HostileAttack(), sessionsim.HostileAttack())
 	p.protocols[key] = t
 	return t, nil
 }

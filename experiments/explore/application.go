@@ -9,17 +9,21 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
 	"github.com/edgebft/edgebft/internal/app/store"
+	"github.com/edgebft/edgebft/internal/measure/sessionsim"
 	"github.com/edgebft/edgebft/protocols"
 )
 
 // UseApplication makes all schedules run a custom application from the catalog, instead of the built-in ones.
 func (sp *Space) UseApplication(name string) error {
-	if !sp.isCluster() || slices.ContainsFunc(sp.chosenStrategies, func(s Strategy) bool { return s.checksThroughput || s.Name == portalsStrategy }) {
-		return errors.New("pag, federation and the strategies portals and throughput run only built-in applications")
+	hasOwnApplication := func(s Strategy) bool {
+		return s.checksThroughput || s.Name == portalsStrategy || s.Name == sessionsStrategy
+	}
+	if !sp.isCluster() || slices.ContainsFunc(sp.chosenStrategies, hasOwnApplication) {
+		return errors.New("pag, federation and the strategies portals, sessions and throughput run only built-in applications")
 	}
 	var names []string
 	for _, app := range sp.catalog.Apps {
-		if app.Own == nil {
+		if app.Own == nil || app.Name == sessionsim.AppName {
 			continue
 		}
 		if app.Name == name {

@@ -35,6 +35,9 @@ func newCheckers(x *simulation) *checkers {
 	if x.market != nil {
 		h.NewApplication = x.newReplayApp
 	}
+	if x.sessions != nil {
+		h.NewApplication = func() protocols.Application { return x.sessions.model }
+	}
 	if x.s.Checks.Linearizability && x.s.Workload.App == "kv" && x.s.Gateways == nil { // gateway batches span many keys
 		h.Windows = observe.NewWindows(run.KVModel(), x.s.Checks.Timeout.Std(), x.s.Checks.Timeout.Std())
 	}

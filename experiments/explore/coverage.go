@@ -44,6 +44,12 @@ const (
 	pathBlockAfterRecovery
 	pathBlockInLaterEpoch
 	pathFalseProbeAnswer
+	pathSession
+	pathSessionRetry
+	pathForgedRequest
+	pathRevokedRequest
+	pathSessionWithRollback
+	pathSessionWithStateTransfer
 	rarePathCount
 )
 
@@ -51,6 +57,8 @@ var rarePathNames = [rarePathCount]string{
 	"view change", "aborted instance", "rollback", "state transfer", "disk recovery", "disk recovery in a later epoch",
 	"view change after a disk recovery", "view change in a later epoch", "second reconfiguration",
 	"block after a view change", "block after a disk recovery", "block in a later epoch", "false answer to a probe",
+	"signed session", "retry in a session", "forged request in a session", "request of a revoked device",
+	"session with a rollback", "session with a state transfer",
 }
 
 // pathRecorder observes the rare paths that one run reaches.
@@ -140,7 +148,8 @@ func (t *coverageTally) coverage(e *protocols.Entry) Coverage {
 		c.Combinations[strings.Join(names, "+")] = n
 	}
 	for path := range rarePathCount {
-		absent := path == pathInstanceSwitch && len(e.Instances) == 0 || path == pathRollback && e.Finality == protocols.Immediate
+		needsRollback := path == pathRollback || path == pathSessionWithRollback
+		absent := path == pathInstanceSwitch && len(e.Instances) == 0 || needsRollback && e.Finality == protocols.Immediate
 		if !absent {
 			c.Paths[rarePathNames[path]] = t.paths[path]
 		}

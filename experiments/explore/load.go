@@ -15,6 +15,9 @@ import (
 // installApp installs the application on the replicas. For the marketplace, it also installs the clock agents.
 func (x *simulation) installApp() (err error) {
 	w := &x.s.Workload
+	if hasSessions(x.s) {
+		return x.installSessions()
+	}
 	if x.s.Spec().Own != nil {
 		return x.installCustomApp()
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/internal/measure/portalsim"
+	"github.com/edgebft/edgebft/internal/measure/sessionsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
 	"github.com/edgebft/edgebft/workloads/gateway"
@@ -35,8 +36,8 @@ func (x *simulation) addGateways(crew *assembly.Crew) {
 	x.UseGateways(crew, w, watch, func(uint64, int) {})
 }
 
-// followsProtocol reports whether a node is correct, or belongs to a Byzantine portal that tampers with transactions
-// but follows the consensus protocol.
+// followsProtocol reports whether a node is correct, or belongs to a hostile portal or gateway, which tampers with
+// transactions but follows the consensus protocol.
 func (x *simulation) followsProtocol(id protocols.NodeID) bool {
 	if !id.IsClient() || !x.Lies(id) {
 		return x.Correct(id)
@@ -44,19 +45,23 @@ func (x *simulation) followsProtocol(id protocols.NodeID) bool {
 	index, _ := gateway.Locate(id)
 	for _, a := range slices.Backward(x.s.Adversaries) {
 		if slices.Contains(a.Nodes, portalNode(index)) {
-			return a.Attack == portalsim.Hostile
+			return a.Attack == portalsim.Hostile || a.Attack == sessionsim.Hostile
 		}
 	}
 	return false
 }
 
-// obstructionObserver makes the liveness bound count from the end of a hostile portal's attack and backlog.
+// obstructionObserver makes the liveness bound count from the end of the attack and the backlog of a hostile portal or
+// gateway.
 type obstructionObserver struct{ x *simulation }
 
 // Observe implements protocols.Observer.
 func (o obstructionObserver) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	if ev.Note == portalsim.NoteObstruction && o.x.Lies(node) {
+	switch {
+	case ev.Note == portalsim.NoteObstruction && o.x.Lies(node):
 		o.x.liveness.Postpone(at, "a hostile portal last delayed them")
+	case ev.Note == sessionsim.NoteObstruction && o.x.Lies(node):
+		o.x.liveness.Postpone(at, "a hostile gateway last delayed them")
 	}
 }
 

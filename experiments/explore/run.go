@@ -51,6 +51,7 @@ type simulation struct {
 	finality             *finalityChecker // nil except for XPaxos with checks.timely
 	rarePaths            pathRecorder
 	market               *market             // nil for other applications
+	sessions             *sessions           // nil for other applications
 	customWorkload       *workloads.Workload // nil for built-in applications without gateways
 	scheme               protocols.AppScheme // the signature scheme of market and customWorkload
 	progress             *progressTracker
@@ -156,6 +157,9 @@ func (x *simulation) build(r *Simulator) error {
 	if x.market != nil {
 		observers = append(observers, x.market)
 	}
+	if x.sessions != nil {
+		observers = append(observers, x.sessions.model)
+	}
 	if s.Gateways != nil {
 		observers = append(observers, obstructionObserver{x})
 	}
@@ -183,7 +187,9 @@ func (x *simulation) build(r *Simulator) error {
 			return x.market.Collector(x.checkers.history.Watch(inner, id))
 		}
 	}
-	if s.Gateways != nil {
+	if x.sessions != nil {
+		x.addSessionGateways(&crew)
+	} else if s.Gateways != nil {
 		x.addGateways(&crew)
 	}
 	if r.configure != nil {
@@ -324,6 +330,7 @@ func (x *simulation) finishAndCheckSafety(err error) (out Outcome, ended bool) {
 	out.Requests, out.Answered = x.requestCounts()
 	out.Changes, out.Recoveries, out.messageStats = x.Changed(), x.recoveryChecker.numRecoveries, stats.Types
 	out.reachedPaths = x.rarePaths.reached
+	x.markSessionPaths(&out.reachedPaths)
 	out.Untriggered = x.plannedFaultCount - len(x.Kernel.Faults) + stats.Untriggered
 	if x.restartChecker != nil {
 		out.Rebuilds = x.restartChecker.rebuildCount

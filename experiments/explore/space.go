@@ -77,6 +77,7 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 	explores := *c
 	explores.Explores, explores.Attacks = true, slices.Concat(c.Attacks, stealth.Attacks(e))
 	explores.Attacks = append(explores.Attacks, portalsim.HostileAttack())
+	addSessionsToCatalog(&explores)
 	sp := &Space{entry: e, compose: compose, catalog: &explores, streamKey: hashString(originalName(e)), failpoints: c.PointNames(e)}
 	if sp.testsGossip = gossip; gossip {
 		sp.streamKey, sp.failpoints = hashString(scenario.WayPAG), nil
@@ -249,6 +250,9 @@ func (sp *Space) whyUnusable(s Strategy) string {
 	}
 	if s.Name == portalsStrategy && !sp.hasMarket {
 		return "portals serve only the marketplace"
+	}
+	if s.Name == sessionsStrategy && !sp.supportsSessions() {
+		return "it runs only its own application, on " + strings.Join(timelyProtocols, ", ")
 	}
 	if s.Name == invariantSlowLeader && !monitorsLeader(sp.entry) {
 		return "it does not compare its leader with backup instances"

@@ -8,6 +8,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/consensus/stealth"
 	"github.com/edgebft/edgebft/internal/measure/portalsim"
+	"github.com/edgebft/edgebft/internal/measure/sessionsim"
 )
 
 // checkSupportedKeys rejects a resolved scenario with keys that exploration would ignore. Exploration runs only the
@@ -21,10 +22,19 @@ func checkSupportedKeys(s *scenario.Scenario) error {
 			if _, ok := n.Gateway(); a.Attack == portalsim.Hostile && (!ok || !s.Gateways.Options().Portals) {
 				return s.Document().Errorf("adversaries", "%s is an attack of portals; name a portal instead of %s", a.Attack, n)
 			}
+			if _, ok := n.Gateway(); ok && hasSessions(s) != (a.Attack == sessionsim.Hostile) || !ok && a.Attack == sessionsim.Hostile {
+				return s.Document().Errorf("adversaries", "%s cannot run %s: %s is the attack of gateways with the application %s",
+					n, a.Attack, sessionsim.Hostile, sessionsim.AppName)
+			}
+			if _, ok := n.Client(); ok && hasSessions(s) {
+				return s.Document().Errorf("adversaries", "the devices of %s are correct; use %s, which has Byzantine devices of its own",
+					sessionsim.AppName, sessionsim.Hostile)
+			}
 		}
 	}
 	w := &s.Workload
-	fixedLoad := !isMarket(w.App) && s.Spec().Own == nil
+	builtIn := !isMarket(w.App) && s.Spec().Own == nil
+	fixedLoad := builtIn || hasSessions(s)
 	for _, x := range []struct {
 		path, message string
 		bad           bool
@@ -33,7 +43,7 @@ func checkSupportedKeys(s *scenario.Scenario) error {
 		{"placement", "exploration uses one host per replica: leave placement out", s.Placement != "spread" && s.Placement != scenario.Grouped},
 		{"hosts", "exploration uses one host per replica: leave hosts out", len(s.Hosts) > 0},
 		{"nic", "exploration uses the default network cards: leave nic out", s.NIC.Sched == "fair" || s.NIC.Forward == "store"},
-		{"workload.app", "exploration supports only the applications kv, micro, market and city, and those that a program adds", fixedLoad && w.App != "kv" && w.App != "micro"},
+		{"workload.app", "exploration supports only the applications kv, micro, market and city, and those that a program adds", builtIn && w.App != "kv" && w.App != "micro"},
 		{"workload.kind", "exploration runs the marketplace in a closed loop: write kind: closed, and no rate or arrivals", w.Kind != "closed" && isMarket(w.App)},
 		{"workload.trace", "exploration replays no trace: leave trace out", w.Trace != ""},
 		{"workload.options.start", "exploration starts the marketplace without sessions: write start: cold", isMarket(w.App) && w.Options.Set["start"] == "steady"},
@@ -42,10 +52,11 @@ func checkSupportedKeys(s *scenario.Scenario) error {
 		{"workload.phases", "exploration keeps all clients of kv and micro active: leave phases out", fixedLoad && len(w.Phases) > 0},
 		{"workload.options", "exploration passes no options to kv and micro: leave them out", fixedLoad && len(w.Options.Values) > 0},
 		{"checks.liveness", "exploration always checks liveness: leave checks.liveness out", !s.Checks.Liveness},
-		{"checks.throughput", "throughput is checked only with kv and micro, without gossip or reconfiguration", s.Checks.Throughput && (!fixedLoad || s.Gossip != nil || s.Membership != nil)},
+		{"checks.throughput", "throughput is checked only with kv and micro, without gossip or reconfiguration", s.Checks.Throughput && (!builtIn || s.Gossip != nil || s.Membership != nil)},
 		{"checks.restarts", "replicas are rebuilt only with kv and micro, without gossip or reconfiguration", s.Checks.Restarts && (isMarket(w.App) || s.Gossip != nil || s.Membership != nil)},
 		{"checks.timely", "only " + strings.Join(timelyProtocols, ", ") + " state these guarantees: leave checks.timely out", s.Checks.Timely && !guaranteesTimeliness(s.Entry())},
 		{"gateways", "exploration has gateways only with kv and micro, and portals with the marketplace, without checks.throughput and checks.restarts: leave gateways out", s.Gateways != nil && (!fixedLoad && !s.Gateways.Options().Portals || s.Checks.Throughput || s.Checks.Restarts)},
+		{"workload.app", sessionsim.AppName + " needs transparent gateways, one outstanding request per device and no gossip: change these keys", hasSessions(s) && (s.Gateways == nil || s.Gateways.Mode != "transparent" || w.Outstanding > 1 || s.Gossip != nil)},
 		{"explain", "exploration measures no latency: leave explain out", s.Explain != ""},
 		{"trace", "exploration records no trace: leave trace out and use edgebft trace --check", s.Trace.Record != "none" || s.Trace.Requests},
 	} {
