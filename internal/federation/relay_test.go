@@ -192,3 +192,20 @@ func TestPortalDropsThePacketsThatWereTaken(t *testing.T) {
 		require.Equal(t, market.OK, hub.applyRelayed(admitted.Op))
 	}
 }
+
+// No payment is waiting, so only the epoch shows that the first relay has failed. Until the UPDATE arrives, retired
+// keys can sign for the ledger.
+func TestStandbyCarriesAWithheldUpdate(t *testing.T) {
+	for _, atHub := range []bool{false, true} {
+		u := newUplink(t, 2)
+		u.run(15, nil)
+		from, to := u.site, u.hub
+		if atHub {
+			from, to = to, from
+		}
+		u.relays[0].maxBytes = 0
+		from.cluster.Reconfigure()
+		u.run(25, nil)
+		require.EqualValues(t, 1, to.peerRow(from).Epoch, "reconfiguration at the hub: %t", atHub)
+	}
+}

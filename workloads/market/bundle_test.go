@@ -151,6 +151,28 @@ func TestFullBundleRollsBackSeparately(t *testing.T) {
 	require.EqualValues(t, kitBalance+2, k.balance("dave"), "repeats have no effect")
 }
 
+// A transaction that fails after paying its fee undoes its body. That must not undo an earlier transaction, however
+// many lie between the two.
+func TestFailuresInAFullBundleUndoOnlyThemselves(t *testing.T) {
+	k := newKit(testWithRules{t, bundleRulesVersion})
+	s := newKit(testWithRules{t, bundleRulesVersion}).s
+	var transactions, want [][]byte
+	for i := range bundle.MaxTransactions {
+		transfer := &Transfer{To: 123, Amount: 1}
+		if i%3 == 2 {
+			transfer.Amount = 2 * kitBalance
+		}
+		tx := k.prepare("alice", transfer).op()
+		transactions, want = append(transactions, tx), append(want, k.s.Apply(tx, k.verify))
+	}
+	require.Equal(t, ErrFunds, CodeOf(want[bundle.MaxTransactions-2]))
+	root := s.Root()
+	require.Equal(t, want, applyTogether(t, s, transactions, k.verify))
+	requireSameRows(t, k.s, s)
+	require.NoError(t, s.Rollback(0))
+	require.Equal(t, root, s.Root())
+}
+
 func TestSnapshotCannotShiftPositions(t *testing.T) {
 	for _, committee := range []*Committee{nil, committeeOf(1, 1, 0, 1, 2, 3)} {
 		k := newKit(testWithRules{t, bundleRulesVersion})

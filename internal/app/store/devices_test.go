@@ -56,6 +56,12 @@ func signedRequest(cluster uint64, key byte, sequence uint64, op string) []byte 
 	return r.Encode()
 }
 
+func withoutSignature(request []byte) []byte {
+	r := device.DecodeRequest(request)
+	clear(r.Signature[:])
+	return r.Encode()
+}
+
 func signedChange(cluster uint64, administrators string, entries ...device.Entry) []byte {
 	c := device.Change{Entries: entries}
 	for _, name := range []byte(administrators) {
@@ -101,6 +107,8 @@ func TestReplicasRefuseWithoutTheGatewaysChecks(t *testing.T) {
 		{"zero", signedRequest(testCluster, 1, 0, ""), device.SequenceUsed, false},
 		{"nested", signedRequest(testCluster, 1, 1, string(enrolmentOp(2, "b"))), device.Malformed, false},
 		{"first", signedRequest(testCluster, 1, 1, "x"), device.Executed, true},
+		{"retry without the signature", withoutSignature(signedRequest(testCluster, 1, 1, "x")), device.BadSignature, false},
+		{"gap without the signature", withoutSignature(signedRequest(testCluster, 1, 3, "x")), device.BadSignature, false},
 		{"second enrolment", enrolmentOp(1, "b"), device.Executed, false},
 		{"retry", signedRequest(testCluster, 1, 1, "x"), device.Replayed, false},
 		{"reused number", signedRequest(testCluster, 1, 1, "y"), device.SequenceUsed, false},
@@ -113,6 +121,9 @@ func TestReplicasRefuseWithoutTheGatewaysChecks(t *testing.T) {
 		{"revocation", enrolmentOp(1, ""), device.Executed, true},
 		{"replayed enrolment", enrolmentOp(1, "a"), device.Executed, false},
 		{"revoked", signedRequest(testCluster, 1, 6, "x"), device.Revoked, false},
+		{"revocation that overtakes the enrolment", enrolmentOp(3, ""), device.Executed, true},
+		{"overtaken enrolment", enrolmentOp(3, "c"), device.Executed, false},
+		{"revoked before the enrolment", signedRequest(testCluster, 3, 1, "x"), device.Revoked, false},
 	} {
 		before := a.tree.Root()
 		require.Equal(t, c.want, device.DecodeReply(a.Apply(c.op, fakeVerify)).Status, c.name)
