@@ -83,7 +83,7 @@ func (f *federationRun) runUntilSettled() {
 				return
 			}
 		}
-		if f.Auditor.Check() != nil {
+		if f.Violated() {
 			return
 		}
 		f.Exchange(f.now)
@@ -136,7 +136,7 @@ func (f *federationRun) verdict(parts []Outcome) (Outcome, int) {
 	if unsafe < 0 {
 		unsafe = slices.IndexFunc(parts, func(p Outcome) bool { return p.Verdict == Excused })
 	}
-	if v := f.Auditor.Finish(); v != nil && (unsafe < 0 || parts[unsafe].Invariant == observe.Application) {
+	if v := f.Finish(); v != nil && (unsafe < 0 || parts[unsafe].Invariant == observe.Application) {
 		return found(Violation, v.Invariant, v.Detail), f.Index(v.Chain)
 	}
 	if unsafe >= 0 {
@@ -166,6 +166,7 @@ func (f *federationRun) verdict(parts []Outcome) (Outcome, int) {
 // counted in addition to fedcheck.Cases.
 const (
 	caseByzantine    = "ledger: Byzantine replica"
+	caseLargeLedger  = "ledger: f = 2"
 	caseReplicaCrash = "ledger: replica crash"
 	casePortalCrash  = "ledger: portal crash"
 )
@@ -174,7 +175,7 @@ var ledgerRarePaths = []rarePath{pathViewChange, pathInstanceSwitch, pathStateTr
 
 // federationCases returns a map from the name of each coverage case of federations to an initial count of zero.
 func federationCases() map[string]int {
-	cases := map[string]int{caseByzantine: 0, caseReplicaCrash: 0, casePortalCrash: 0}
+	cases := map[string]int{caseByzantine: 0, caseLargeLedger: 0, caseReplicaCrash: 0, casePortalCrash: 0}
 	for _, name := range fedcheck.Cases() {
 		cases[name] = 0
 	}
@@ -191,6 +192,7 @@ func (f *federationRun) recordCoverage(ledger int, out *Outcome) {
 	s := f.sims[ledger].s
 	f.Reach("hub: "+s.Protocol, ledger == 0)
 	f.Reach("site: "+s.Protocol, ledger > 0)
+	f.Reach(caseLargeLedger, s.F == 2)
 	f.Reach(caseByzantine, len(s.Byzantine()) > 0)
 	for _, path := range ledgerRarePaths {
 		f.Reach("ledger: "+rarePathNames[path], out.reachedPaths[path])

@@ -3,6 +3,8 @@
 package explore
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 	"time"
 
@@ -36,6 +38,9 @@ const (
 	fedMembersStrategy       = "members"
 	fedRelayersStrategy      = "relayers"
 	fedByzantineSiteStrategy = "byzantine-site"
+	fedByzantineHubStrategy  = "byzantine-hub"
+	fedRestoreStrategy       = "restore"
+	fedAdminsStrategy        = "administrators"
 )
 
 var federationStrategies = []Strategy{
@@ -45,6 +50,9 @@ var federationStrategies = []Strategy{
 	{Name: fedMembersStrategy, weight: 2, Doc: "validators are replaced during an outage, and their retired keys then sign"},
 	{Name: fedRelayersStrategy, weight: 4, Doc: "hostile relayers, and a Byzantine portal at the hub"},
 	{Name: fedByzantineSiteStrategy, weight: 3, Doc: "all validators of one site are Byzantine"},
+	{Name: fedByzantineHubStrategy, weight: 2, Doc: "all validators of the hub are Byzantine towards one site"},
+	{Name: fedRestoreStrategy, weight: 3, Doc: "a ledger is restored from a backup, and then reconnected"},
+	{Name: fedAdminsStrategy, weight: 2, Doc: "administrators and users send arbitrary transactions"},
 }
 
 // newFederationSpace returns the space of schedules for federations. The given name selects either the correct ledger
@@ -109,9 +117,13 @@ func (sp *Space) drawFederationSchedule(seed int64, st Strategy) Schedule {
 				scenario.UplinkOutage{Sites: []int{site}, At: at, For: d.durationBetween(100*time.Millisecond, 3*federationHorizon/2)})
 		}
 	}
-	if d.drawTransactions(); !sp.benign {
+	d.drawTransactions()
+	if !sp.benign {
 		d.drawRelayerAttacks()
-		d.drawSiteAttacks()
+		d.drawByzantineLedgers()
+	}
+	if d.includesFeature(fedRestoreStrategy, 32) {
+		d.drawRestore()
 	}
 	return Schedule{
 		Seed: seed, Strategy: st.Name, Scenario: s, strategyFilter: sp.strategyFilter, benign: sp.benign, blackBox: sp.blackBox,
@@ -125,7 +137,11 @@ func (d *federationDraw) drawLedger(sites []int) scenario.FederatedLedger {
 		sp = oneOf(d.draw, d.space.ledgerSpaces[:speculativeProtocolCount]...)
 	}
 	s := scenario.Default()
-	s.F, s.N, s.Clients, s.ClientHosts, s.Transport, s.Workload.App = 1, sp.entry.Replicas(1), 2, 1, "stream", "market"
+	s.F = 1
+	if d.strategy != fedMembersStrategy && d.oneIn(12) {
+		s.F = 2
+	}
+	s.N, s.Clients, s.ClientHosts, s.Transport, s.Workload.App = sp.entry.Replicas(s.F), 2, 1, "stream", "market"
 	s.Options.Set = map[string]string{edge.Name: strconv.FormatBool(d.oneIn(2))}
 	if d.oneIn(2) {
 		sp.setCheckpointInterval(s, oneOf(d.draw, "8", "16"))
@@ -138,7 +154,7 @@ func (d *federationDraw) drawLedger(sites []int) scenario.FederatedLedger {
 	portals := oneOf(d.draw, 1, 1, 2)
 	d.drawLedgerFaults(sp, s, portals)
 	return scenario.FederatedLedger{
-		Sites: sites, Protocol: sp.entry.Name, Options: s.Options, Portals: portals, Faults: s.Faults,
+		Sites: sites, Protocol: sp.entry.Name, F: s.F, Options: s.Options, Portals: portals, Faults: s.Faults,
 		Adversaries: s.Adversaries, Membership: s.Membership,
 	}
 }
@@ -153,6 +169,9 @@ func (d *federationDraw) replaceValidators(e *protocols.Entry, sites []int) *sce
 		scenario.UplinkOutage{Sites: sites, At: at, For: d.durationBetween(time.Second, federationHorizon)})
 	if !d.space.benign {
 		d.addAction(hostile.RetiredKeys, sites[0]).For = strict.Duration(2 * federationHorizon)
+		if d.oneIn(2) { // the relayer can reach both ledgers while the UPDATE is still due
+			d.Actions = append(d.Actions, scenario.FederationAction{Kind: hostile.Alter, Site: sites[0], At: at, For: strict.Duration(federationHorizon) - at})
+		}
 	}
 	return planReplacements(e, oneOf(d.draw, 2, n, n), at)
 }
@@ -179,8 +198,11 @@ func (d *federationDraw) drawLedgerFaults(sp *Space, s *scenario.Scenario, porta
 	f := faultDraw{draw: d.draw, s: s, horizon: federationHorizon, wiped: make(map[int]bool)}
 	crossFault := sp.entry.FaultModel == protocols.CrossFault
 	if d.includesFeature(fedByzantineStrategy, 10) && !d.space.benign {
-		f.byzantine = sp.drawAdversaries(s, Strategy{byzantineLevel: 2, reconfigures: s.Membership != nil}, 1, f.horizon, d.draw)
-		s.Adversaries, s.Clients = s.Adversaries[len(s.Adversaries)-1:], 2 // drop any Byzantine client
+		f.byzantine = sp.drawAdversaries(s, Strategy{byzantineLevel: 2, reconfigures: s.Membership != nil}, s.F, f.horizon, d.draw)
+		isClient := func(a scenario.Adversary) bool {
+			return !slices.ContainsFunc(f.byzantine, func(id int) bool { return slices.Contains(a.Nodes, replicaNode(id)) })
+		}
+		s.Adversaries, s.Clients = slices.DeleteFunc(s.Adversaries, isClient), 2
 	} else if !crossFault && !d.space.benign {
 		f.maxDiskLosses = 1
 	}
@@ -220,9 +242,41 @@ func (d *federationDraw) drawTransactions() {
 		d.addAction(oneOf(d.draw, fedcheck.FreezeSite, fedcheck.FreezeHub), site)
 		d.addAction(fedcheck.PayOut, site)
 	}
+	for ledger := range d.Sites + 1 {
+		if d.includesFeature(fedAdminsStrategy, 24) {
+			d.addAction(fedcheck.Administer, ledger)
+		}
+	}
+}
+
+// drawRestore restores the hub or a site, and sometimes a second ledger or the same one again. All actions then last
+// longer, so that they also reach the restored ledgers.
+func (d *federationDraw) drawRestore() {
+	const end = strict.Duration(federationHorizon * 3 / 2)
+	ledger, site := oneOf(d.draw, 0, d.drawSite()), d.drawSite()
+	d.addAction(fedcheck.Pay, ledger)
+	d.addAction(fedcheck.Administer, oneOf(d.draw, 0, ledger))
+	if !d.space.benign && d.oneIn(2) {
+		d.addAction(oneOf(d.draw, hostile.Alter, hostile.Alter, hostile.ByzantineSite, hostile.ByzantineHub), cmp.Or(ledger, site))
+	}
+	d.addAction(fedcheck.Restore, ledger).At = d.durationBetween(time.Second, federationHorizon/2)
+	if d.oneIn(4) {
+		d.addAction(fedcheck.Restore, oneOf(d.draw, ledger, 0, site)).At = d.durationBetween(federationHorizon/2, federationHorizon)
+	}
+	if d.oneIn(3) {
+		d.addAction(fedcheck.FreezeSite, site).At = d.durationBetween(federationHorizon*3/4, federationHorizon*5/4)
+	}
+	for i := range d.Actions {
+		if a := &d.Actions[i]; a.For <= strict.Duration(federationHorizon) {
+			a.For = end - a.At
+		}
+	}
 }
 
 func (d *federationDraw) drawRelayerAttacks() {
+	if d.includesFeature(fedRelayersStrategy, 6) {
+		d.addAction(hostile.Alter, d.drawSite())
+	}
 	for _, kind := range hostile.RelayerAttacks() {
 		if d.includesFeature(fedRelayersStrategy, 6) && d.oneIn(2) {
 			d.addAction(kind, d.drawSite())
@@ -235,11 +289,18 @@ func (d *federationDraw) drawRelayerAttacks() {
 	}
 }
 
-func (d *federationDraw) drawSiteAttacks() {
+func (d *federationDraw) drawByzantineLedgers() {
 	if site, attacks := d.drawSite(), hostile.SiteAttacks(); d.includesFeature(fedByzantineSiteStrategy, 16) {
-		for _, i := range d.subset(len(attacks), 4) {
-			d.addAction(attacks[i], site)
+		if d.oneIn(2) {
+			d.addAction(hostile.ByzantineSite, site)
+		} else {
+			for _, i := range d.subset(len(attacks), 4) {
+				d.addAction(attacks[i], site)
+			}
 		}
 		d.addAction(fedcheck.PayOut, site)
+	}
+	if d.includesFeature(fedByzantineHubStrategy, 32) {
+		d.addAction(hostile.ByzantineHub, d.drawSite())
 	}
 }

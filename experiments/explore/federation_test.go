@@ -113,6 +113,34 @@ actions: [{kind: pay, site: 0, for: 4s}, {kind: pay, site: 1, for: 4s}, {kind: r
 	}
 }
 
+func TestFederationReconnectsRestoredLedgers(t *testing.T) {
+	const payments = "{kind: pay, site: 0, for: 20s}, {kind: pay, site: 1, for: 20s}"
+	sp := federationSpace(t)
+	for restores, want := range map[string][]string{
+		"{kind: restore, site: 0, at: 2s}": {"restore: hub took packets"},
+		"{kind: restore, site: 1, at: 2s}": {"restore: site took packets"},
+		"{kind: restore, site: 0, at: 2s, for: 8s}, {kind: restore, site: 1, at: 3s, for: 8s}, " +
+			"{kind: restore, site: 0, at: 8s, for: 8s}": {"restore: hub took packets", "restore: site took packets"},
+	} {
+		s := quietFederation(t, "pbft", fmt.Sprintf("actions: [%s, %s]", payments, restores))
+		_, cases := requireSettles(t, sp, NewSimulator(sp.catalog), s)
+		for _, name := range want {
+			require.True(t, cases[name], "%s: %s", restores, name)
+		}
+	}
+}
+
+func TestFederationAuditsALedgerWithAByzantinePeer(t *testing.T) {
+	sp := federationSpace(t)
+	for kind, want := range map[string]string{
+		"byzantine-hub": "forgery: by the hub, accepted", "byzantine-site": "forgery: by a site, accepted",
+	} {
+		s := quietFederation(t, "pbft", fmt.Sprintf("actions: [{kind: %s, site: 1}]", kind))
+		_, cases := requireSettles(t, sp, NewSimulator(sp.catalog), s)
+		require.True(t, cases[want], kind)
+	}
+}
+
 // eventTimes records when any node of a ledger emits an event, rounded up to half a millisecond.
 type eventTimes []time.Duration
 

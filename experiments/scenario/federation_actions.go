@@ -8,7 +8,7 @@ import "github.com/edgebft/edgebft/internal/format/strict"
 // within an interval.
 type FederationAction struct {
 	Kind string          `key:"kind" doc:"name of the attack or transaction, for example replay or pay-unknown-key"`
-	Site int             `key:"site" min:"0" max:"1024" doc:"site that acts or whose streams are attacked; 0 pays from the hub"`
+	Site int             `key:"site" min:"0" max:"1024" doc:"site that acts or whose streams are attacked; 0 is the hub"`
 	At   strict.Duration `key:"at" max:"3600000000000000" doc:"start, relative to the start of the run"`
 	For  strict.Duration `key:"for" max:"3600000000000000" doc:"duration; the load's duration if left out"`
 }

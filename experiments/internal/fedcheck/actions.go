@@ -26,38 +26,59 @@ const (
 	FreezeSite = "freeze-site"
 	FreezeHub  = "freeze-hub"
 	PayOut     = "pay-out" // pays out half of the site's unclaimed money at the hub
+	// Administer sends any of the federation's transactions with arbitrary values, not always signed by an administrator.
+	Administer = "administer"
+	// Restore takes a backup of a ledger. Within the first quarter of the action's duration, a ledger that is restored from
+	// this backup replaces the original.
+	Restore = "restore"
 )
 
 // Payments lists the actions of users.
 func Payments() []string { return []string{Pay, PayUnknownKey, PayUnknownSite, PayTooMuch} }
 
 func actionKinds() []string {
-	return slices.Concat(Payments(), []string{FreezeSite, FreezeHub, PayOut},
-		hostile.RelayerAttacks(), hostile.PortalAttacks(), hostile.SiteAttacks())
+	return slices.Concat(Payments(), []string{FreezeSite, FreezeHub, PayOut, Administer, Restore},
+		hostile.RelayerAttacks(), hostile.PortalAttacks(), hostile.SiteAttacks(), hostile.ForgerAttacks())
 }
 
-// maxActionInterval bounds the time between two actions of one actor.
-const maxActionInterval = 3 * time.Second
+// maxActionInterval bounds the time between two actions of one actor. An actor that draws from many possible operations
+// has the shorter maxRandomActionInterval.
+const (
+	maxActionInterval       = 3 * time.Second
+	maxRandomActionInterval = time.Second
+)
 
 // actor performs one entry of federation.actions. It has its own random stream, so removing an actor while shrinking a
 // schedule does not affect the other actors.
 type actor struct {
 	scenario.FederationAction
-	check        *Check
-	hub, site    *Ledger
-	random       *rand.Rand
-	act          func()
-	portal       *hostile.Portal // for an attack by a portal, this is set instead of actor.act
-	nextActionAt time.Duration
+	check                     *Check
+	hub, site                 *Ledger
+	random                    *rand.Rand
+	act                       func()
+	backup                    *backup         // for a restore, once the backup is taken
+	portal                    *hostile.Portal // for an attack by a portal, this is set instead of actor.act
+	maxInterval, nextActionAt time.Duration
 }
 
 func (c *Check) newActor(action scenario.FederationAction) *actor {
 	stream := uint64(crc32.ChecksumIEEE([]byte(action.Kind)))<<32 | uint64(action.Site)
-	a := &actor{
-		FederationAction: action, check: c, hub: c.Ledgers[0], site: c.Ledgers[action.Site],
-		random: rand.New(rand.NewPCG(uint64(c.scenario.Seed), stream)),
-	}
+	a := &actor{FederationAction: action, check: c, random: rand.New(rand.NewPCG(uint64(c.scenario.Seed), stream))}
+	a.bind()
+	return a
+}
+
+// bind directs the actor at the current hub and site, which change with a restore.
+func (a *actor) bind() {
+	c := a.check
+	a.hub, a.site, a.maxInterval = c.current[0], c.current[a.Site], maxActionInterval
 	switch {
+	case slices.Contains(hostile.ForgerAttacks(), a.Kind):
+		a.act, a.maxInterval = a.newForgery(), maxRandomActionInterval
+	case a.Kind == Administer:
+		a.act, a.maxInterval = a.sendArbitraryTx, maxRandomActionInterval
+	case a.Kind == Restore:
+		a.act = a.backUpAndRestore
 	case slices.Contains(hostile.RelayerAttacks(), a.Kind):
 		up, down := a.newRelayer(a.site, a.hub), a.newRelayer(a.hub, a.site)
 		a.act = func() {
@@ -75,12 +96,33 @@ func (c *Check) newActor(action scenario.FederationAction) *actor {
 	default:
 		a.act = a.administer
 	}
-	return a
 }
 
-// otherLedgers returns all ledgers but the actor's own.
+// newForgery returns the action of a relayer, which attacks both directions, or of a Byzantine hub or site.
+func (a *actor) newForgery() func() {
+	byzantine := a.Kind != hostile.Alter
+	if byzantine {
+		a.check.Auditor.Distrust(a.site.Chain)
+	}
+	var all []*hostile.Ledger
+	for _, l := range a.check.all {
+		all = append(all, &l.attackerView)
+	}
+	up := &hostile.Forger{From: &a.site.attackerView, To: &a.hub.attackerView, All: all, Byzantine: byzantine, Rand: a.random}
+	down := &hostile.Forger{From: up.To, To: up.From, All: all, Byzantine: byzantine, Rand: a.random}
+	return func() {
+		if a.Kind != hostile.ByzantineHub {
+			a.submit(a.hub, up.Attack())
+		}
+		if a.Kind != hostile.ByzantineSite {
+			a.submit(a.site, down.Attack())
+		}
+	}
+}
+
+// otherLedgers returns all current ledgers but the actor's own.
 func (a *actor) otherLedgers() (list []*hostile.Ledger) {
-	for _, l := range a.check.Ledgers {
+	for _, l := range a.check.current {
 		if l != a.site {
 			list = append(list, &l.attackerView)
 		}
@@ -105,23 +147,20 @@ func (a *actor) step() {
 // submit submits operations, bypassing the portals' checks. If the first operation is nil, nothing is submitted and the
 // actor retries after the next step.
 func (a *actor) submit(l *Ledger, ops ...[]byte) {
-	if ops[0] == nil {
+	if len(ops[0]) == 0 {
 		return
 	}
 	a.check.actionByOperation[string(ops[0])] = a.Kind
-	l.Portals[a.random.IntN(len(l.Portals))].Submit(ops...)
-	a.nextActionAt = a.check.now + time.Duration(a.random.Int64N(int64(maxActionInterval)))
+	l.submit(a.random, ops...)
+	interval := a.maxInterval
+	if l.replacement != nil { // its operations cost little, and it has less time
+		interval /= 4
+	}
+	a.nextActionAt = a.check.now + time.Duration(a.random.Int64N(int64(interval)))
 }
 
-// signAndSubmit signs and submits count transactions, whose nonces follow the wallet's last finalised transaction.
 func (a *actor) signAndSubmit(l *Ledger, w market.Wallet, count int, p market.Payload) {
-	account, _ := l.finalState.Account(w.Account)
-	w.Nonce = account.Nonce
-	ops := make([][]byte, count)
-	for i := range ops {
-		ops[i], _ = w.Tx(p) // payloads of a fixed size always encode
-	}
-	a.submit(l, ops...)
+	a.submit(l, l.sign(w, count, p)...)
 }
 
 func (a *actor) pay() {
@@ -135,8 +174,7 @@ func (a *actor) pay() {
 	case PayUnknownSite:
 		p.Chain = ^uint32(0)
 	case PayTooMuch:
-		account, _ := a.site.finalState.Account(a.site.Spare.Account)
-		p.Amount, count = p.Amount+account.Balance, 1
+		p.Amount, count = p.Amount+a.site.balance(&a.site.Spare), 1
 	}
 	a.signAndSubmit(a.site, a.site.Spare, count, p)
 }
@@ -146,10 +184,10 @@ func (a *actor) pay() {
 func (a *actor) administer() {
 	atHub, atSite := a.hub.peerRecord(a.site), a.site.peerRecord(a.hub)
 	switch unclaimed := federation.Unclaimed(&a.hub.attackerView, a.site.Chain); {
-	case atSite == nil || len(a.hub.attackerView.Peers()) < len(a.check.Ledgers)-1:
-	case a.Kind == FreezeSite && !atHub.Frozen:
+	case a.check.closedSite() != nil:
+	case a.Kind == FreezeSite && atHub != nil && !atHub.Frozen:
 		a.signAndSubmit(a.hub, a.hub.Admin, 1, &market.PeerFreeze{Peer: a.site.Chain})
-	case a.Kind == FreezeHub && !atSite.Frozen:
+	case a.Kind == FreezeHub && atSite != nil && !atSite.Frozen:
 		a.signAndSubmit(a.site, a.site.Admin, 1, &market.PeerFreeze{Peer: a.hub.Chain})
 	case a.Kind == PayOut && unclaimed > 1:
 		a.signAndSubmit(a.hub, a.hub.Admin, 1,

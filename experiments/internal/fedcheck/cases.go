@@ -25,6 +25,17 @@ const (
 	caseUnclaimed           = "payment: unclaimed"
 	caseStreamFull          = "payment: refused, stream full"
 	caseStandbyTookOver     = "relay: standby took over"
+
+	caseLargeCertificate   = "DELIVER: certified with f > 1"
+	caseLongUpdate         = "UPDATE: three or more links"
+	caseAlteredAccepted    = "forgery: harmless, accepted"
+	caseForgedByHub        = "forgery: by the hub, accepted"
+	caseForgedBySite       = "forgery: by a site, accepted"
+	caseHubFrozen          = "forgery: site froze the hub"
+	caseRestoreLostPackets = "restore: packets lost"
+	caseRestoredHub        = "restore: hub took packets"
+	caseRestoredSite       = "restore: site took packets"
+	caseSplitPayout        = "restore: payout over two ids"
 )
 
 // refundCases names the case for each kind of returned payment, in order, starting with federation.ReturnUnknownKey.
@@ -40,7 +51,10 @@ func actionCase(kind string) string { return "action: " + kind }
 // Cases lists the coverage cases that this package adds to Check.Reached.
 func Cases() []string {
 	cases := []string{
-		RolledBack, casePartialDelivery, caseOverlappingDelivery, casePeerFrozen, caseUpdateAccepted, caseValidatorsReplaced, caseCredited, caseUnclaimed, caseStreamFull, caseStandbyTookOver,
+		RolledBack, casePartialDelivery, caseOverlappingDelivery, casePeerFrozen, caseUpdateAccepted, caseValidatorsReplaced,
+		caseCredited, caseUnclaimed, caseStreamFull, caseStandbyTookOver, caseLargeCertificate, caseLongUpdate,
+		caseAlteredAccepted, caseForgedByHub, caseForgedBySite, caseHubFrozen, caseRestoreLostPackets, caseRestoredHub,
+		caseRestoredSite, caseSplitPayout,
 	}
 	for _, kind := range actionKinds() {
 		cases = append(cases, actionCase(kind))
@@ -59,7 +73,8 @@ func (c *Check) Reach(name string, reached bool) {
 // onFinal also makes that payment available to the attackers.
 func (l *Ledger) onFinal(tx, result []byte) {
 	c, code := l.check, market.CodeOf(result)
-	if kind, ok := c.actionByOperation[string(tx)]; ok {
+	kind := c.actionByOperation[string(tx)]
+	if kind != "" {
 		c.Reach(actionCase(kind), code != market.ErrNonceReplay)
 	}
 	if code != market.OK {
@@ -67,13 +82,38 @@ func (l *Ledger) onFinal(tx, result []byte) {
 		l.onRejected(tx)
 		return
 	}
+	c.Reach(caseAlteredAccepted, kind == hostile.Alter)
+	c.Reach(caseForgedByHub, kind == hostile.ByzantineHub)
+	c.Reach(caseForgedBySite, kind == hostile.ByzantineSite)
 	switch o, _ := federation.Decode(tx); o := o.(type) {
+	case nil:
+		l.onTransaction(tx)
 	case *federation.Delivery:
+		c.Reach(caseHubFrozen, kind == hostile.ByzantineHub && l.attackerView.Peer(o.Receiver).Frozen)
 		l.onDelivery(o, federation.Receipts(tx, result[2:]))
 	case *federation.Update:
 		stays := func(m epoch.Member) bool { return o.Validators.Record.Member(m.ID) != nil }
 		c.Reach(caseUpdateAccepted, true)
+		c.Reach(caseLongUpdate, len(o.Links) >= 3)
 		c.Reach(caseValidatorsReplaced, !slices.ContainsFunc(o.Links[len(o.Links)-1].Record.Members, stays))
+	}
+}
+
+// onTransaction records whether a restored ledger has paid out the money of a peer that it has registered and frozen
+// under two of its chain ids.
+func (l *Ledger) onTransaction(tx []byte) {
+	if l.replacement == nil {
+		return
+	}
+	_, payload, _ := market.DecodeTx(tx) // nil if malformed
+	if t, ok := payload.(*market.UnclaimedPay); ok && t.Amount > 0 {
+		frozen := 0
+		for _, k := range l.attackerView.Peers() {
+			if k.Remote == t.Peer && l.attackerView.Peer(k).Frozen {
+				frozen++
+			}
+		}
+		l.check.Reach(caseSplitPayout, frozen > 1)
 	}
 }
 
@@ -90,6 +130,11 @@ func (l *Ledger) onRejected(tx []byte) {
 
 func (l *Ledger) onDelivery(d *federation.Delivery, receipts []federation.Receipt) {
 	c := l.check
+	if r := l.replacement; r != nil && len(receipts) > 0 {
+		c.Reach(caseRestoredHub, r.index == 0)
+		c.Reach(caseRestoredSite, r.index > 0)
+	}
+	c.Reach(caseLargeCertificate, d.Validators.Record.F > 1)
 	c.Reach(casePartialDelivery, d.IsPartial())
 	c.Reach(caseOverlappingDelivery, len(receipts) > 0 && receipts[0].Number > d.After+1)
 	c.Reach(casePeerFrozen, l.attackerView.Peer(d.Receiver).Frozen)

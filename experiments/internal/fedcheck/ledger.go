@@ -3,13 +3,17 @@
 package fedcheck
 
 import (
+	"bytes"
 	"io"
+	"math/rand/v2"
 
 	"github.com/edgebft/edgebft/experiments/internal/fedsim"
 	"github.com/edgebft/edgebft/internal/app/marketmodel"
 	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/federation/audit"
 	"github.com/edgebft/edgebft/internal/federation/bugs"
 	"github.com/edgebft/edgebft/internal/federation/hostile"
+	"github.com/edgebft/edgebft/internal/federation/relay"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -21,8 +25,14 @@ import (
 type Ledger struct {
 	*fedsim.Ledger
 	check        *Check
-	finalState   *market.State // the state on which the agreed order is replayed; see Witness
+	finalState   *market.State      // the state on which the agreed order is replayed; see Witness
+	judge        *marketmodel.Judge // compares finalState with the reference model
 	attackerView hostile.Ledger
+
+	genesis     *market.Genesis
+	kernel      *netsim.Config // determines the validators' keys
+	finalOps    [][]byte       // the operations of finalState, since the restore if there was one
+	replacement *replacement   // nil for a simulated cluster
 }
 
 // NewWorkload must be called instead of workloads.New. The applications that the workload creates contain the run's
@@ -32,6 +42,7 @@ func (l *Ledger) NewWorkload(spec workloads.Spec, env workloads.Env) (*workloads
 	if err != nil {
 		return nil, err
 	}
+	l.genesis = w.Genesis
 	newState := w.NewApplication
 	w.NewApplication = func() protocols.Application {
 		s := newState().(*market.State)
@@ -46,17 +57,67 @@ func (l *Ledger) NewWorkload(spec workloads.Spec, env workloads.Env) (*workloads
 // The application is normally compared with the reference model. That comparison is disabled if a bug is injected, to
 // test that the audit alone finds the bug.
 func (l *Ledger) Witness(j *marketmodel.Judge, kernel *netsim.Config) protocols.Application {
-	l.finalState = j.State
+	return l.attach(j, l.check.Auditor.Add(j.State), kernel, l.Source)
+}
+
+// attach makes j the ledger's final state, and returns the application that executes and audits its operations.
+func (l *Ledger) attach(j *marketmodel.Judge, books *audit.Ledger, kernel *netsim.Config, source func() *relay.Source) *application {
+	l.finalState, l.judge, l.kernel = j.State, j, kernel
 	l.attackerView = hostile.Ledger{
-		View: j.Federation(), Source: l.Source, Account: l.Spare.Account, Key: l.Spare.Scheme.Public(l.Spare.Seed),
-		Keys: func(id protocols.NodeID) auth.Keys { return netsim.KeysOf(kernel, id) },
+		View: j.Federation(), Source: source, Account: l.Spare.Account, Key: l.Spare.Scheme.Public(l.Spare.Seed),
+		Keys: memoize(func(id protocols.NodeID) auth.Keys { return netsim.KeysOf(kernel, id) }),
+		Public: memoize(func(id protocols.NodeID) protocols.Digest {
+			public, _ := netsim.PublicOf(kernel, id) // a federation's validators always have public keys
+			return public.Verify
+		}),
+		Verify: l.verify,
 	}
-	books, app := l.check.Auditor.Add(j.State), l.newApplication(j.State, j.ApplyEach)
+	app := l.newApplication(j.State, j.ApplyEach)
+	app.onOperation = func(op []byte) { l.finalOps = append(l.finalOps, bytes.Clone(op)) }
 	app.onResult = func(tx, result []byte) {
 		books.Record(j.State, tx, result)
 		l.onFinal(tx, result)
 	}
 	return app
+}
+
+func memoize[V any](compute func(protocols.NodeID) V) func(protocols.NodeID) V {
+	values := make(map[protocols.NodeID]V)
+	return func(id protocols.NodeID) V {
+		if _, ok := values[id]; !ok {
+			values[id] = compute(id)
+		}
+		return values[id]
+	}
+}
+
+func (l *Ledger) verify(c protocols.SigCheck) bool { return c.Valid(l.Spare.Scheme) }
+
+// submit has the ledger order operations, bypassing the portals' checks.
+func (l *Ledger) submit(random *rand.Rand, ops ...[]byte) {
+	if l.replacement == nil {
+		l.Portals[random.IntN(len(l.Portals))].Submit(ops...)
+		return
+	}
+	for _, op := range ops {
+		l.replacement.app.Apply(op, l.verify)
+	}
+}
+
+// sign signs count transactions, whose nonces follow the wallet's last finalised transaction.
+func (l *Ledger) sign(w market.Wallet, count int, p market.Payload) [][]byte {
+	account, _ := l.finalState.Account(w.Account)
+	w.Nonce = account.Nonce
+	ops := make([][]byte, count)
+	for i := range ops {
+		ops[i], _ = w.Tx(p) // payloads of a fixed size always encode
+	}
+	return ops
+}
+
+func (l *Ledger) balance(w *market.Wallet) uint64 {
+	account, _ := l.finalState.Account(w.Account)
+	return account.Balance
 }
 
 func (l *Ledger) peerRecord(peer *Ledger) *federation.Peer {
@@ -70,6 +131,7 @@ type application struct {
 	*market.State
 	check              *Check
 	applyEach          applyEachFunc
+	onOperation        func(op []byte) // may be nil
 	onResult           func(tx, result []byte)
 	lastDeliverVersion uint64 // the state version after the last DELIVER with packets
 }
@@ -88,6 +150,9 @@ func (l *Ledger) newApplication(s *market.State, correct applyEachFunc) *applica
 }
 
 func (a *application) Apply(op []byte, verify protocols.Verify) []byte {
+	if a.onOperation != nil {
+		a.onOperation(op)
+	}
 	return a.applyEach(op, verify, a.onResult)
 }
 

@@ -3,6 +3,7 @@
 package marketmodel
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -219,6 +220,21 @@ func (j *Judge) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, 
 		j.err = fmt.Errorf("%s: %w", x.Type, j.err)
 	}
 	return result
+}
+
+// RestoreAs backs up the marketplace, and restores it under the last chain id of g.Successors. Apart from that chain id,
+// g must equal the marketplace's genesis.
+func (j *Judge) RestoreAs(g *market.Genesis) error {
+	var backup bytes.Buffer
+	if err := j.Snapshot(&backup); err != nil {
+		return err
+	}
+	s, err := market.New(g)
+	if err != nil {
+		return err
+	}
+	j.State, j.model.ownChainID = s, market.PresentChain(g.Chain, g.Successors)
+	return s.Restore(&backup)
 }
 
 // Err returns the first difference between the marketplace and the model, or nil. The Judge stops comparing after that

@@ -31,10 +31,11 @@ const (
 	// Backing requires that the money that a hub holds for a correct site equals the site's money plus the packets in
 	// flight. No site may withdraw more than the hub holds for it.
 	Backing = "backing"
-	// Freeze requires that a correct peer is only ever frozen by administrators.
+	// Freeze requires that a correct peer is only ever frozen by administrators, and that a Byzantine peer is frozen at
+	// its first packet that no correct peer would send.
 	Freeze = "freeze"
-	// Settlement requires that every payment between correct, unfrozen ledgers eventually completes. The caller chooses
-	// the deadline, and checks it with [Auditor.Pending].
+	// Settlement requires that every payment between correct ledgers eventually completes, unless a ledger on its route
+	// has frozen the previous one. The caller chooses the deadline, and checks it with [Auditor.Unsettled].
 	Settlement = "settlement"
 )
 
@@ -67,7 +68,6 @@ type Auditor struct {
 	ledgersByChain  map[uint32]*Ledger
 	byzantineChains map[uint32]bool
 	pendingPayments map[paymentID]bool
-	pendingPerRoute map[[2]uint32]int // the number of open payments by origin and destination
 	counts          Counts
 }
 
@@ -76,20 +76,24 @@ func New() *Auditor {
 	return &Auditor{
 		ledgersByChain: make(map[uint32]*Ledger), byzantineChains: make(map[uint32]bool),
 		pendingPayments: make(map[paymentID]bool),
-		pendingPerRoute: make(map[[2]uint32]int),
 	}
 }
 
 // Add registers a ledger for auditing. The ledger must not have sent or received a packet yet.
-func (a *Auditor) Add(s *market.State) *Ledger {
-	l := newLedger(s)
+func (a *Auditor) Add(s *market.State) *Ledger { return a.register(NewLedger(s)) }
+
+func (a *Auditor) register(l *Ledger) *Ledger {
 	a.ledgers, a.ledgersByChain[l.chainID] = append(a.ledgers, l), l
 	return l
 }
 
-// Distrust marks a site as Byzantine: its validators may certify anything. Call it before the first Check. The auditor
-// still requires that the site spends at most its backing, and does not affect payments between other ledgers.
-func (a *Auditor) Distrust(chain uint32) { a.byzantineChains[chain] = true }
+// Distrust marks the streams between a site and its hub as Byzantine: the validators of either side may certify
+// anything to the other. Call it before the first Check that could see a payment from or to the site.
+//
+// Both cases excuse the same checks, because a Byzantine hub can give a site money that nothing backs. The auditor
+// still checks how each side routes and books every packet. It requires that the site spends at most its backing, and
+// that payments between other ledgers are unaffected.
+func (a *Auditor) Distrust(site uint32) { a.byzantineChains[site] = true }
 
 // Check returns the first violation so far, or nil. Before the call, each ledger's books must be up to date with every
 // state that the ledger has proved to a peer. If a ledger has missed a transaction (see [Ledger.Gap]), the checks
@@ -135,35 +139,6 @@ func (a *Auditor) firstViolation() (first *Violation) {
 
 // Counts returns the payment counts as of the last call of Check.
 func (a *Auditor) Counts() Counts { return a.counts }
-
-// Pending returns the number of payments between correct, unfrozen ledgers that had not ended at the last Check.
-func (a *Auditor) Pending() (payments int) {
-	for route, n := range a.pendingPerRoute {
-		if !a.isFrozen(route[0]) && !a.isFrozen(route[1]) {
-			payments += n
-		}
-	}
-	return payments
-}
-
-// Unacknowledged returns the number of packets that correct, unfrozen ledgers still store for each other.
-func (a *Auditor) Unacknowledged() (packets int) {
-	for _, l := range a.ledgers {
-		for _, p := range l.peers {
-			if a.areBothCorrect(l.chainID, p.peerChainID) && !p.frozen && !a.counterpartBooks(l, p).frozen {
-				packets += int(p.sent.count - p.ackedCount)
-			}
-		}
-	}
-	return packets
-}
-
-// isFrozen reports whether the ledger with this chain id is a site, and either the site or its hub has frozen the
-// other.
-func (a *Auditor) isFrozen(chain uint32) bool {
-	l := a.ledgersByChain[chain]
-	return l != nil && l.hub != nil && (l.hub.frozen || a.counterpartBooks(l, l.hub).frozen)
-}
 
 func (a *Auditor) areBothCorrect(x, y uint32) bool {
 	return !a.byzantineChains[x] && !a.byzantineChains[y]
@@ -225,7 +200,6 @@ func (a *Auditor) trackNewPayments(l *Ledger) {
 	for _, p := range l.newPayments {
 		if a.areBothCorrect(p.From, p.To) {
 			a.pendingPayments[idOf(&p)] = true
-			a.pendingPerRoute[[2]uint32{p.From, p.To}]++
 			a.counts.Sent++
 		}
 	}
@@ -241,10 +215,6 @@ func (a *Auditor) trackEndedPayments(l *Ledger) {
 			l.recordViolation(Payment, "%s has ended before, or was never sent", describePacket(&r.Packet))
 		}
 		delete(a.pendingPayments, idOf(&r.Packet))
-		route := [2]uint32{r.From, r.To}
-		if a.pendingPerRoute[route]--; a.pendingPerRoute[route] == 0 {
-			delete(a.pendingPerRoute, route)
-		}
 		switch r.Outcome {
 		case federation.Credited:
 			a.counts.Credited++

@@ -4,6 +4,7 @@ package audit
 
 import (
 	"cmp"
+	"fmt"
 
 	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -57,7 +58,8 @@ func (l *Ledger) touchPeer(chain uint32) *peerBooks {
 }
 
 func (l *Ledger) openPeer(chain uint32) *peerBooks {
-	p := &peerBooks{peerChainID: chain, terms: l.peerRow(chain).Terms}
+	p := &peerBooks{localChainID: l.chainID, peerChainID: chain}
+	p.terms = l.peerRow(p).Terms
 	if p.terms.Hub.Chain == chain {
 		l.hub = p
 	} else {
@@ -69,16 +71,23 @@ func (l *Ledger) openPeer(chain uint32) *peerBooks {
 
 func (p *peerBooks) freeze() { p.frozen, p.backing, p.unclaimed = true, 0, p.unclaimed+p.backing }
 
+// onPayout books a payout. After a restore, a peer can have unclaimed money under several of this ledger's chain ids.
+// The oldest money is paid out first.
 func (l *Ledger) onPayout(t *market.UnclaimedPay) {
-	if t.Amount == 0 {
-		return
+	due := t.Amount
+	for _, p := range l.allPeers() {
+		if p.peerChainID == t.Peer {
+			part := min(due, p.unclaimed)
+			p.unclaimed, due = p.unclaimed-part, due-part
+			l.touchedPeers = append(l.touchedPeers, p)
+		}
 	}
-	p := l.touchPeer(t.Peer)
-	if t.Amount > p.unclaimed {
-		l.recordViolation(Money, "paid out %d for chain %d, which has %d unclaimed", t.Amount, t.Peer, p.unclaimed)
+	if due > 0 {
+		l.recordViolation(Money, "paid out %d for chain %d, which has %d unclaimed", t.Amount, t.Peer, t.Amount-due)
 	}
-	p.unclaimed -= t.Amount
-	l.expectedBalanceChanges[t.To] += t.Amount
+	if t.Amount > 0 {
+		l.expectedBalanceChanges[t.To] += t.Amount
+	}
 }
 
 func (l *Ledger) onSend(packet federation.Packet) {
@@ -104,7 +113,7 @@ func (l *Ledger) bookOutgoing(to *peerBooks, packet federation.Packet) bool {
 	} else {
 		to.backing += packet.Amount
 	}
-	row := l.lastState.Federation().Row(federation.RowKey{Pair: l.peerKey(to.peerChainID), Number: to.sent.count})
+	row := l.lastState.Federation().Row(federation.RowKey{Pair: to.key(), Number: to.sent.count})
 	if row == nil || row.Packet != packet {
 		l.recordViolation(Payment, "packet %d to chain %d is not %s", to.sent.count, to.peerChainID, describePacket(&packet))
 	}
@@ -127,29 +136,59 @@ func (l *Ledger) onRelayed(op, result []byte) {
 	for _, r := range federation.Receipts(op, result[2:]) {
 		l.bookIncoming(p, r)
 	}
-	if l.violation == nil && l.peerRow(p.peerChainID).Frozen {
+	if l.mustFreeze(p, d) {
 		p.freeze()
 	}
+}
+
+// mustFreeze reports whether a delivery, whose accepted packets are already booked, must freeze its sender.
+func (l *Ledger) mustFreeze(from *peerBooks, d *federation.Delivery) bool {
+	if next := from.received.count - d.After; next < uint64(len(d.Packets)) {
+		if invariant, _ := l.defectOf(from, &d.Packets[next]); invariant == "" {
+			l.recordViolation(Prefix, "did not take %s from chain %d", describePacket(&d.Packets[next]), from.peerChainID)
+		}
+		return true
+	}
+	return d.Sender.Frozen && from.received.count >= d.Sender.Out.Count
+}
+
+// defectOf explains why no correct peer would send this packet next, and names the invariant that accepting the packet
+// violates. It returns empty strings for a legitimate packet.
+func (l *Ledger) defectOf(from *peerBooks, p *federation.Packet) (invariant, defect string) {
+	source, destination := p.From, p.To
+	if p.Kind != federation.Payment {
+		source, destination = destination, source
+	}
+	switch fromHub := from == l.hub; {
+	case !fromHub && p.Amount > from.backing:
+		return Backing, fmt.Sprintf("exceeds the backing of %d", from.backing)
+	case !fromHub && source != from.peerChainID:
+		return Payment, "is in the name of another ledger"
+	case fromHub && p.Amount > market.MaxSupply-l.totalMoney:
+		return Money, fmt.Sprintf("takes the supply of %d above the limit", l.totalMoney)
+	case fromHub && destination != l.chainID:
+		return Payment, "is for another ledger"
+	case p.Amount == 0 || source == destination:
+		return Payment, "moves no money between ledgers"
+	}
+	return "", ""
 }
 
 func (l *Ledger) bookIncoming(from *peerBooks, r federation.Receipt) {
 	if from.received.add(r.Packet); r.Number != from.received.count {
 		l.recordViolation(Prefix, "took packet %d from chain %d when packet %d was next", r.Number, from.peerChainID, from.received.count)
 	}
-	route, source := l.routePayment, r.From
-	if r.Kind != federation.Payment {
-		route, source = l.routeReturn, r.To
-	}
-	switch {
+	switch invariant, defect := l.defectOf(from, &r.Packet); {
+	case invariant != "":
+		l.recordViolation(invariant, "chain %d handed over %s, which %s", from.peerChainID, describePacket(&r.Packet), defect)
 	case from == l.hub:
 		l.totalMoney += r.Amount
-	case r.Amount > from.backing:
-		l.recordViolation(Backing, "chain %d has a backing of %d, but handed over %s", from.peerChainID, from.backing,
-			describePacket(&r.Packet))
-	case source != from.peerChainID:
-		l.recordViolation(Payment, "chain %d handed over %s in the name of another ledger", from.peerChainID, describePacket(&r.Packet))
 	default:
 		from.backing -= r.Amount
+	}
+	route := l.routePayment
+	if r.Kind != federation.Payment {
+		route = l.routeReturn
 	}
 	if due := route(from, r.Packet); due != r.Outcome {
 		l.recordViolation(Payment, "%s has outcome %d instead of %d", describePacket(&r.Packet), r.Outcome, due)

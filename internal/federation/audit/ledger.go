@@ -4,6 +4,7 @@ package audit
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/protocols"
@@ -22,7 +23,9 @@ type Ledger struct {
 	totalMoney   uint64 // total money, including collateral held for sites and unclaimed money
 	peers        []*peerBooks
 	peersByChain map[uint32]*peerBooks
-	hub          *peerBooks // nil unless the ledger is a site
+	hub          *peerBooks   // nil unless the ledger is a site
+	formerPeers  []*peerBooks // registered under earlier chain ids, oldest first
+	replaced     bool         // a ledger restored from a backup has taken over
 
 	expectedBalanceChanges map[uint64]uint64 // by account: the balance change, modulo 2^64, of the current transaction
 	touchedPeers           []*peerBooks      // the peers that the current transaction changes
@@ -34,12 +37,12 @@ type Ledger struct {
 
 // peerBooks holds a ledger's books about its hub, or about one of its sites.
 type peerBooks struct {
-	peerChainID            uint32
-	terms                  federation.Terms
-	sent, received         stream
-	ackedCount             uint64
-	backing, unclaimed     uint64
-	frozen, frozenByAdmins bool
+	localChainID, peerChainID uint32
+	terms                     federation.Terms
+	sent, received            stream
+	ackedCount                uint64
+	backing, unclaimed        uint64
+	frozen, frozenByAdmins    bool
 }
 
 type stream struct {
@@ -51,7 +54,8 @@ func (s *stream) add(p federation.Packet) {
 	s.count, s.amount, s.unmatchedPackets = s.count+1, s.amount+p.Amount, append(s.unmatchedPackets, p)
 }
 
-func newLedger(s *market.State) *Ledger {
+// NewLedger returns books that belong to no [Auditor]. The ledger must not have sent or received a packet yet.
+func NewLedger(s *market.State) *Ledger {
 	l := &Ledger{
 		chainID: s.Chain(), lastState: s, position: s.Position(), totalMoney: s.Federation().GenesisSupply(),
 		peersByChain: make(map[uint32]*peerBooks), expectedBalanceChanges: make(map[uint64]uint64),
@@ -106,13 +110,15 @@ func (l *Ledger) recordViolation(invariant, format string, args ...any) {
 	}
 }
 
-func (l *Ledger) peerKey(peer uint32) federation.Pair {
-	return federation.Pair{Local: l.chainID, Remote: peer}
+func (p *peerBooks) key() federation.Pair {
+	return federation.Pair{Local: p.localChainID, Remote: p.peerChainID}
 }
 
-func (l *Ledger) peerRow(peer uint32) *federation.Peer {
-	return l.lastState.Federation().Peer(l.peerKey(peer))
+func (l *Ledger) peerRow(p *peerBooks) *federation.Peer {
+	return l.lastState.Federation().Peer(p.key())
 }
+
+func (l *Ledger) allPeers() []*peerBooks { return slices.Concat(l.formerPeers, l.peers) }
 
 func (l *Ledger) checkBalances() {
 	l.lastState.LastChanges(&market.Watcher{Account: func(id uint64, before, now *market.Account) {
@@ -129,7 +135,7 @@ func (l *Ledger) checkBalances() {
 }
 
 func (l *Ledger) checkPeerEntry(p *peerBooks) {
-	row := l.peerRow(p.peerChainID)
+	row := l.peerRow(p)
 	for _, field := range []struct {
 		invariant, name string
 		stored, booked  uint64
@@ -140,7 +146,7 @@ func (l *Ledger) checkPeerEntry(p *peerBooks) {
 		{Money, "money sent to", row.Out.Amount, p.sent.amount},
 		{Money, "money taken from", row.In.Amount, p.received.amount},
 		{Money, "unclaimed money of", row.Unclaimed, p.unclaimed},
-		{Backing, "backing of", row.Backing(l.peerKey(p.peerChainID)), p.backing},
+		{Backing, "backing of", row.Backing(p.key()), p.backing},
 	} {
 		if field.stored != field.booked {
 			l.recordViolation(field.invariant, "%s chain %d: the state has %d, but the transactions give %d",
@@ -148,7 +154,8 @@ func (l *Ledger) checkPeerEntry(p *peerBooks) {
 		}
 	}
 	if row.Frozen != p.frozen {
-		l.recordViolation(Freeze, "the frozen flag of chain %d is %t without a cause", p.peerChainID, row.Frozen)
+		l.recordViolation(Freeze, "the frozen flag of chain %d is %t, but the transactions give %t",
+			p.peerChainID, row.Frozen, p.frozen)
 	}
 }
 
@@ -161,7 +168,7 @@ func (l *Ledger) checkMoney() {
 	for _, pot := range append(t.Pots[:], t.Tier2[:]...) {
 		sum += pot
 	}
-	for _, p := range l.peers {
+	for _, p := range l.allPeers() {
 		l.checkPeerEntry(p)
 		sum += p.backing + p.unclaimed
 	}

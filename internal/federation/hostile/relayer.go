@@ -4,7 +4,6 @@ package hostile
 
 import (
 	"math/rand/v2"
-	"slices"
 
 	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/internal/federation/forge"
@@ -19,7 +18,6 @@ const (
 	Reorder     = "reorder"      // skips the packets that the receiver expects next
 	Overlap     = "overlap"      // starts with packets that the receiver already has
 	Truncate    = "truncate"     // omits the last bytes or packets
-	Alter       = "alter"        // changes one bit or field
 	Misdirect   = "misdirect"    // sends an operation that is to or from another site
 	RetiredKeys = "retired-keys" // signs a forgery with keys that the receiver knows to be retired
 	RejectedTx  = "rejected"     // presents a rejected transaction as a packet
@@ -27,7 +25,7 @@ const (
 
 // RelayerAttacks lists the attacks of a Relayer.
 func RelayerAttacks() []string {
-	return []string{Replay, Reorder, Overlap, Truncate, Alter, Misdirect, RetiredKeys, RejectedTx}
+	return []string{Replay, Reorder, Overlap, Truncate, Misdirect, RetiredKeys, RejectedTx}
 }
 
 // Relayer attacks the stream from one ledger to another. The attacker holds no key of a current validator.
@@ -64,8 +62,6 @@ func (r *Relayer) Attack(name string) []byte {
 		}
 	case Truncate:
 		return r.truncate(r.nextAuthenticOp(r.source, r.To, taken))
-	case Alter:
-		return r.alter(r.nextAuthenticOp(r.source, r.To, taken))
 	case Misdirect:
 		return r.misdirect()
 	case RetiredKeys:
@@ -113,40 +109,6 @@ func (r *Relayer) truncate(op []byte) []byte {
 		return nil
 	}
 	return op[:1+r.Rand.IntN(len(op)-1)]
-}
-
-func (r *Relayer) alter(op []byte) []byte {
-	switch d, choice := decodeDelivery(op), r.Rand.IntN(8); {
-	case op == nil:
-		return nil
-	case d == nil || choice == 0:
-		op[r.Rand.IntN(len(op))] ^= 1 << r.Rand.IntN(8)
-		return op
-	default:
-		r.alterField(d)
-		return d.Encode()
-	}
-}
-
-func (r *Relayer) alterField(d *federation.Delivery) {
-	changes := []func(){
-		func() { d.Sender.In.Count++ },
-		func() { d.Sender.Frozen = !d.Sender.Frozen },
-		func() { // forge a state with valid Merkle proofs, but keep the signatures of the real state
-			c := d.Certificate
-			*d = *forge.Delivery(d.Header, r.senderEntry, r.senderEntry.Acked, newPayment(r.From, r.To, 1))
-			c.Root = d.Certificate.Root
-			d.Certificate = c
-		},
-	}
-	if len(d.Packets) > 0 {
-		p := &d.Packets[r.Rand.IntN(len(d.Packets))]
-		changes = append(changes, func() { p.Amount++ }, func() { p.Key[0]++ }, func() { p.Account++ })
-	}
-	if len(d.Packets) > 1 {
-		changes = append(changes, func() { slices.Reverse(d.Packets) })
-	}
-	pickRandom(r.Rand, changes)()
 }
 
 func (r *Relayer) misdirect() []byte {

@@ -34,8 +34,6 @@ type Site struct {
 	// Others lists all ledgers except the attacker's own site.
 	Others []*Ledger
 	Rand   *rand.Rand
-
-	inventedValidators []federation.Validators
 }
 
 // Attack returns an operation for the hub, or nil if the attack is impossible at present.
@@ -78,10 +76,8 @@ func (s *Site) expectedHeader() (federation.Header, *federation.Peer) {
 	k := s.Hub.peerKey(s.Own)
 	source, row := s.Own.Source(), s.Hub.Peer(k)
 	if source != nil && row != nil {
-		for _, v := range append(slices.Clip(s.inventedValidators), source.Validators(min(row.Epoch, uint64(len(source.Links))))) {
-			if v.Digest() == row.Validators {
-				return federation.Header{Receiver: k, Validators: v}, row
-			}
+		if v, ok := s.Own.validatorsKnownTo(row, source); ok {
+			return federation.Header{Receiver: k, Validators: v}, row
 		}
 	}
 	return federation.Header{}, nil
@@ -100,7 +96,7 @@ func (s *Site) asReturn(p federation.Packet) federation.Packet {
 func (s *Site) forgeReconfiguration(h federation.Header) []byte {
 	next := *h.Validators.Record
 	next.Epoch++
-	s.inventedValidators = append(s.inventedValidators,
+	s.Own.inventedValidators = append(s.Own.inventedValidators,
 		federation.Validators{Cluster: h.Validators.Cluster, Record: &next})
 	return (&federation.Update{Header: h, Links: []epoch.Link{s.Own.Keys.Link(next.Members, &next)}}).Encode()
 }
