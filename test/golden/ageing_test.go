@@ -4,6 +4,7 @@ package golden
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"hash/crc32"
 	"os"
 	"testing"
@@ -55,5 +56,17 @@ func refreshLastSaleTimes(t *testing.T, path string) {
 		}
 	}
 	require.Positive(t, redated, "%s has no promise", path)
+	require.NoError(t, os.WriteFile(path, data, 0o600))
+}
+
+// simulateReboot edits a device's file of ledger records (format version 1), so that the records belong to another boot.
+// On the machine that recorded them, their age would otherwise count until its next reboot.
+func simulateReboot(t *testing.T, path string) {
+	var file map[string]json.RawMessage
+	readJSON(t, path, &file)
+	require.Contains(t, file, "Boot")
+	file["Boot"] = json.RawMessage(`{"ID": "another boot", "Seconds": 1}`)
+	data, err := json.Marshal(file)
+	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(path, data, 0o600))
 }

@@ -18,7 +18,8 @@ import (
 )
 
 // TestApplication builds a release's generated application against the current code and restarts its cluster and
-// gateway. The state is complete, and no operation with a stored idempotency key executes again.
+// gateway. The state is complete, and no operation with a stored idempotency key executes again. Neither does a
+// device's signed request.
 func TestApplication(t *testing.T) {
 	testenv.Campaign(t)
 	forEachGoldenFile(t, "application/store.tar.zst", func(t *testing.T, archive string) {
@@ -28,7 +29,8 @@ func TestApplication(t *testing.T) {
 			Finished   []exchange
 			Unfinished exchange
 			// Key padding-N has the value N, with leading zeros. These keys make the state large.
-			Padding struct{ Keys, Width int }
+			Padding  struct{ Keys, Width int }
+			Sessions recordedSessions
 		}
 		readJSON(t, strings.TrimSuffix(archive, ".tar.zst")+".json", &want)
 		dir := filepath.Join(unpack(t, archive), "application")
@@ -56,6 +58,7 @@ func TestApplication(t *testing.T) {
 			got := invoke(t, url, "new-"+name, "append "+name+" new")
 			require.Equal(t, gatewayResponse{http.StatusOK, value + "new", false}, got)
 		}
+		requireSessions(t, dir, url, want.Sessions)
 		for i := 1; i <= want.Padding.Keys; i++ {
 			key := fmt.Sprint("padding-", i)
 			require.Equal(t, fmt.Sprintf("ok %0*d", want.Padding.Width, i), invoke(t, url, "get-"+key, "get "+key).body, key)
@@ -75,9 +78,15 @@ type gatewayResponse struct {
 }
 
 func invoke(t *testing.T, url, key, op string) gatewayResponse {
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url+"/v1/invoke", strings.NewReader(op))
+	return postToGateway(t, url+"/v1/invoke", op, map[string]string{"Idempotency-Key": key})
+}
+
+func postToGateway(t *testing.T, url, op string, headers map[string]string) gatewayResponse {
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(op))
 	require.NoError(t, err)
-	request.Header.Set("Idempotency-Key", key)
+	for name, value := range headers {
+		request.Header.Set(name, value)
+	}
 	response, err := http.DefaultClient.Do(request)
 	require.NoError(t, err)
 	defer response.Body.Close()

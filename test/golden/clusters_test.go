@@ -58,6 +58,9 @@ func TestClusters(t *testing.T) {
 	})
 }
 
+// versionSuffixPattern captures the cluster version in the name of an archive.
+var versionSuffixPattern = regexp.MustCompile(`-v(\d+)\.tar\.zst$`)
+
 func resumeCluster(t *testing.T, archive string, want recordedStatus) {
 	program := testenv.Program(t, node.DaemonName)
 	dir := filepath.Join(unpack(t, archive), "cluster")
@@ -69,9 +72,13 @@ func resumeCluster(t *testing.T, archive string, want recordedStatus) {
 	require.Equal(t, want.Protocol, c.Resolved().Protocol)
 	require.Equal(t, want.Application, c.Resolved().Workload.App)
 	require.Equal(t, want.Epoch, c.Record().Epoch)
-	if edge := strings.HasSuffix(archive, "-edge.tar.zst"); edge || strings.HasSuffix(archive, "-v5.tar.zst") {
+	if m := versionSuffixPattern.FindStringSubmatch(archive); m != nil {
+		require.Equal(t, m[1], fmt.Sprint(int(c.Record().Version)))
+		require.Zero(t, c.Resolved().Options.Values["edge"])
+	}
+	if strings.HasSuffix(archive, "-edge.tar.zst") {
 		require.GreaterOrEqual(t, int(c.Record().Version), 5)
-		require.Equal(t, edge, c.Resolved().Options.Values["edge"] == 1)
+		require.EqualValues(t, 1, c.Resolved().Options.Values["edge"])
 	}
 	requireStoredOptions(t, c)
 	if want.Epoch > 0 {

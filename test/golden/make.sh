@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Writes the golden files of a revision: test/golden/make.sh PROGRAMS OUT [NAME...]
 # PROGRAMS is the directory with edgebft and edgebftd of that revision, and OUT a directory named after the revision.
-# NAME is a cluster, application, demo, upgrade, results, market, calibration, suites, interface or documents.
-# The default is all. The script needs go, curl, jq, GNU tar, zstd and a few minutes.
+# NAME is a cluster, application, demo, upgrade, federation, calls, results, market, calibration, suites, interface or
+# documents. The default is all. The script needs go, curl, jq, OpenSSL 3, GNU tar, zstd and a few minutes.
 set -euo pipefail
 [ $# -ge 2 ] || { sed -n '3,6s/^# //p' "$0" >&2; exit 2; }
 repository=$(cd "$(dirname "$0")/../.." && pwd)
@@ -20,8 +20,7 @@ cleanup() {
 	cd "$work"
 	kill $(jobs -p)
 	wait
-	edgebft cluster down cluster
-	edgebft cluster down demo/cluster
+	for dir in cluster {demo,calls,federation/hub,federation/site}/cluster; do edgebft cluster down "$dir"; done
 	./store-program cluster down application/cluster
 	rm -rf "$work"
 } >/dev/null 2>&1
@@ -104,6 +103,7 @@ follow() { # height
 #   backup        a backup, which is kept in backups/
 #   kill          a view change, and kill -9 of all replicas at the end
 # A protocol in brackets is a composition. A setting is key=value, where a bare key is an option of the protocol.
+# version=N creates the cluster at that cluster version instead of the newest.
 # A membership change needs port=N: it puts the addresses into a signed record, so the tests cannot move them. The cluster takes N
 # to N+9; choose them below 12000, where edgebft never picks a free port.
 make() { # name, protocol, application, duration of the load, events, settings...
@@ -122,6 +122,7 @@ make() { # name, protocol, application, duration of the load, events, settings..
 	for o in "$@"; do
 		case $o in
 		port=*) port=${o#port=} flags+=(--port "${o#port=}") ;;
+		version=*) flags+=(--cluster-version "${o#version=}") ;;
 		topology=* | workload.*) flags+=(--set "$o") ;;
 		*) flags+=(--set "options.$o") ;;
 		esac
@@ -183,16 +184,16 @@ clusters() {
 	make quorum quorum kv 1s load checkpoint=4 snapshot_every=150
 	make simplex simplex kv 200ms load checkpoint=4 snapshot_every=16 workload.think=20ms
 	make followers pbft w3 100ms load,upgrade,followers,load port=11450 checkpoint=1 block=1 workload.think=20ms
-	make quorum-v5 quorum kv 500ms load,upgrade,load port=11460 checkpoint=4 snapshot_every=32 workload.think=20ms
-	make quorum-edge quorum kv 500ms load,upgrade,load port=11470 checkpoint=4 snapshot_every=32 workload.think=20ms edge=true
-	make chain-v5 chain kv 500ms load,upgrade,load port=11480 checkpoint=4 snapshot_every=32 workload.think=20ms
-	make chain-edge chain kv 500ms load,upgrade,load port=11490 checkpoint=4 snapshot_every=32 workload.think=20ms edge=true
-	make rbft-v5 rbft kv 500ms load,upgrade,load port=11500 checkpoint=4 snapshot_every=32 workload.think=20ms
-	make rbft-edge rbft kv 500ms load,upgrade,load port=11510 checkpoint=4 snapshot_every=32 workload.think=20ms edge=true
-	make xpaxos-v5 xpaxos kv 500ms load,upgrade,load port=11520 checkpoint=4 snapshot_every=32 workload.think=20ms
-	make xpaxos-edge xpaxos kv 500ms load,upgrade,load,backup port=11530 checkpoint=4 snapshot_every=32 workload.think=20ms edge=true
-	make pbft-v5 pbft kv 500ms load,upgrade,load port=11540 checkpoint=4 snapshot_every=32 workload.think=20ms
-	make pbft-edge pbft kv 500ms load,upgrade,load port=11550 checkpoint=4 snapshot_every=32 workload.think=20ms edge=true
+	make quorum-v6 quorum kv 500ms load,upgrade,load port=11460 version=5 checkpoint=4 snapshot_every=32 workload.think=20ms
+	make quorum-edge quorum kv 500ms load checkpoint=4 snapshot_every=32 workload.think=20ms edge=true
+	make chain-v6 chain kv 500ms load,upgrade,load port=11480 version=5 checkpoint=4 snapshot_every=32 workload.think=20ms
+	make chain-edge chain kv 500ms load checkpoint=4 snapshot_every=32 workload.think=20ms edge=true
+	make rbft-v6 rbft kv 500ms load,upgrade,load port=11500 version=5 checkpoint=4 snapshot_every=32 workload.think=20ms
+	make rbft-edge rbft kv 500ms load checkpoint=4 snapshot_every=32 workload.think=20ms edge=true
+	make xpaxos-v6 xpaxos kv 500ms load,upgrade,load port=11520 version=5 checkpoint=4 snapshot_every=32 workload.think=20ms
+	make xpaxos-edge xpaxos kv 500ms load,backup checkpoint=4 snapshot_every=32 workload.think=20ms edge=true
+	make pbft-v6 pbft kv 500ms load,upgrade,load port=11540 version=5 checkpoint=4 snapshot_every=32 workload.think=20ms
+	make pbft-edge pbft kv 500ms load checkpoint=4 snapshot_every=32 workload.think=20ms edge=true
 
 	make w1-young '[chain,backup]' w1 2s load checkpoint=1 topology=t1-site
 	make w3-young pbft w3 2s load checkpoint=1 topology=t1-site
@@ -206,11 +207,23 @@ invoke() { # idempotency key, operation, expected HTTP status
 	jq -n --arg key "$1" --arg op "$2" --rawfile result result '{key: $key, op: $op, result: $result}'
 }
 
+# signed sends a device's operation to the gateway and prints the exchange. The cluster's id is in cluster_id.
+signed() { # device, sequence number, operation
+	local pem=application/$1.pem key signature
+	key=$(./store-program cluster device key "$pem")
+	printf 'edgebft device request 1\n%s\n%s\n%s' "$cluster_id" "$2" "$3" >message
+	signature=$(openssl pkeyutl -sign -rawin -inkey "$pem" -in message | openssl base64 -A)
+	curl -sSf -o result --data-binary "$3" "$url/v1/device" -H "Device-Cluster: $cluster_id" -H "Device-Key: $key" \
+		-H "Device-Sequence: $2" -H "Device-Signature: $signature"
+	jq -n --arg device "$1" --argjson sequence "$2" --arg op "$3" --rawfile result result '{$device, $sequence, $op, $result}'
+}
+
 # application writes the source of a generated application, and its cluster with the key store of a gateway. The gateway
 # is killed while its last operation is unfinished. Padding takes the state above 1 MiB, so that the logs hold a background
-# snapshot with the requests that followed it.
+# snapshot with the requests that followed it. Of its three devices, meter-1 sends only before the other operations, so
+# its session is in the snapshot. meter-2 also sends after them, and meter-3 is revoked.
 application() {
-	local store=./store-program cluster=application/cluster padding=72 width=16000 i
+	local store=./store-program cluster=application/cluster padding=72 width=16000 cluster_id i
 	mkdir -p source application "$out/application"
 	git -C "$repository" archive "$(basename "$out")" | tar -x -C source
 	edgebft new application store module --edgebft source >/dev/null
@@ -218,9 +231,19 @@ application() {
 	cp module/{main,load,store}.go application/
 	$store cluster up $cluster --protocol xpaxos --workload store --clients 2 --set client_hosts=1 \
 		--set options.checkpoint=4 --set options.snapshot_every=8 >/dev/null
+	for i in 1 2 3; do
+		$store cluster device enrol $cluster --name meter-$i --key "$($store cluster device key application/meter-$i.pem)"
+	done >/dev/null
+	cluster_id=$($store cluster device list $cluster --json | jq -er .cluster)
 	serve $store gateway $cluster/clients-0 --timeout 3s --log error
+	for i in 1 2 3; do
+		signed meter-$i 1 "append device/meter-$i/watts 1,"
+		signed meter-$i 2 "append device/meter-$i/watts 2,"
+	done >signed.json
+	$store cluster device revoke $cluster --name meter-3 >/dev/null
 	for i in $(seq $padding); do invoke "padding-$i" "put padding-$i $(printf "%0${width}d" "$i")" 200; done >/dev/null
 	for i in $(seq 46); do invoke "order-$i" "append key-$((i % 3)) $i," 200; done >finished.json
+	signed meter-2 3 "append device/meter-2/watts 3," >>signed.json
 	for i in 0 1 2; do $store cluster fault pause $i $cluster >/dev/null; done
 	invoke order-47 "append unfinished once" 504 >unfinished.json
 	kill -KILL "$pid"
@@ -228,13 +251,20 @@ application() {
 	for i in 0 1 2; do $store cluster fault resume $i $cluster >/dev/null; done
 	$store cluster down $cluster >/dev/null
 	grep -q edgebftX1 $cluster/replica-*/data/log/journal/*.body || { echo "no log has a background snapshot" >&2; return 1; }
-	jq -s --argjson keys $padding --argjson width $width \
-		'{finished: .[:-1], unfinished: (last | del(.result)), padding: {$keys, $width}}' finished.json unfinished.json >"$out/application/store.json"
+	grep -q 'edgebft keys 2' $cluster/clients-0/gateway.db || { echo "the key store is not of version 2" >&2; return 1; }
+	jq -s --argjson keys $padding --argjson width $width --arg cluster "$cluster_id" --slurpfile requests signed.json '{
+		finished: .[:-1], unfinished: (last | del(.result)), padding: {$keys, $width},
+		sessions: {$cluster, $requests, revoked: "meter-3"}}' finished.json unfinished.json >"$out/application/store.json"
 	publish $cluster
+	cp $cluster/TEST-KEYS application/
 	pack application "$out/application/store.tar.zst"
 }
 
-portal() { edgebft portal "${@:2}" --key "demo/keys/$1.key" --portal "$url" --json --quiet; } # user, arguments...
+# portal runs a user's command at the portal url. The user's key is in the directory keys, by default that of the demo.
+portal() { edgebft portal "${@:2}" --key "${keys:-demo/keys}/$1.key" --portal "$url" --json --quiet; } # user, arguments...
+
+# await_demo_devices waits until the demo's 14 devices are registered, and all but one of them have checked in.
+await_demo_devices() { await holds /v1/devices '.items | length >= 14 and (map(select(.checkedIn)) | length) >= 13'; }
 
 device() { # title
 	jq -r --arg title "$1" 'select(.title == $title).id | split(":") | last' demo/cluster/portal-0/things/*.json
@@ -247,7 +277,7 @@ demo() {
 	local meter camera auditor service paid unused path
 	mkdir -p "$out/portal"
 	serve edgebft portal demo demo
-	await holds /v1/devices '.items | length >= 11 and all(.checkedIn)'
+	await_demo_devices
 	meter=$(device "Grid meter")
 	camera=$(device "Garden camera")
 	await holds "/v1/devices/$meter/offer" .price
@@ -287,7 +317,7 @@ upgrade() {
 	local plug meter camera auction bidder method services=() channel
 	mkdir -p "$out/portal"
 	serve edgebft portal demo demo
-	await holds /v1/devices '.items | length >= 11 and all(.checkedIn)'
+	await_demo_devices
 	plug=$(device "Kitchen plug")
 	meter=$(device "Grid meter")
 	camera=$(device "Garden camera")
@@ -312,6 +342,112 @@ upgrade() {
 	publish demo/cluster
 	cp demo/cluster/TEST-KEYS demo/
 	pack demo "$out/portal/upgrade.tar.zst"
+}
+
+# marketplace creates a trial marketplace and starts its validators.
+marketplace() { # directory, protocol, flags of the genesis...
+	edgebft portal genesis new "$1" "${@:3}" >/dev/null
+	edgebft cluster up "$1/cluster" --protocol "$2" --genesis "$1/genesis.yaml" --keys "$1/keys" >/dev/null
+}
+
+# serve_portal starts the portal of a marketplace, and waits until it is connected to all validators.
+serve_portal() { # directory, flags...
+	serve edgebft portal serve "$1/cluster" --mqtt '' --log error "${@:2}"
+	await holds /v1/status '.validators.up == 4 and (.applied | tonumber) > 0'
+}
+
+# responses prints the portal's responses as one object, by path.
+responses() { # path...
+	local path
+	for path in "$@"; do curl -sSf "$url$path" | jq --arg path "$path" '{($path): del(.applied)}'; done | jq -s add
+}
+
+# federation writes a hub and a site, with payments between Alice (account 12) at the site and Bob (13) at the hub:
+#   100, to the hub   complete
+#   20, to the hub    credited, but the site lacks the acknowledgement and will send it again
+#   3, to the hub     not sent
+#   50, to the site   not fetched
+federation() {
+	local site=federation/site hub=federation/hub keys hub_url hub_pid hub_status site_status alice bob i
+	at_hub() { url=$hub_url keys=$hub/keys "$@"; }
+	pay_bob() { portal alice federation pay "$1" --chain "$(jq -r .chain <<<"$hub_status")" --to "$bob" >/dev/null; }
+	mkdir -p federation "$out/portal"
+	keys=$site/keys
+	marketplace $hub rbft --backing 1000000
+	marketplace $site chain
+	serve_portal $hub
+	hub_url=$url hub_pid=$pid
+	serve_portal $site --hub "$hub_url"
+	hub_status=$(curl -sSf "$hub_url/v1/federation")
+	site_status=$(curl -sSf "$url/v1/federation")
+	alice=$(portal alice account show | jq -er .key)
+	bob=$(at_hub portal bob account show | jq -er .key)
+	for i in 0 1; do
+		portal administrator-$i federation join "$hub_url" --fingerprint "$(jq -r .fingerprint <<<"$hub_status")"
+	done >/dev/null
+	edgebft portal federation export --portal "$url" >site.json
+	for i in 0 1; do
+		at_hub portal administrator-$i federation open site.json --backing 1000000 \
+			--fingerprint "$(jq -r .fingerprint <<<"$site_status")"
+	done >/dev/null
+	await pay_bob 100 # refused until the site has learnt that the hub has opened it
+	await holds /v1/accounts/12/payments '.items | map(.state) == ["handedOver"]'
+	stop
+
+	serve_portal $site
+	pay_bob 20
+	stop
+	# Without its validators, the site's portal can send the payment, but cannot record the acknowledgement.
+	edgebft cluster down $site/cluster >/dev/null
+	serve edgebft portal serve $site/cluster --mqtt '' --log error --hub "$hub_url"
+	await at_hub holds /v1/accounts/13/payments '.items | map(.state) == ["received", "received"]'
+	stop
+	edgebft cluster up $site/cluster >/dev/null
+	serve_portal $site
+	pay_bob 3
+	at_hub portal bob federation pay 50 --chain "$(jq -r .chain <<<"$site_status")" --to "$alice" >/dev/null
+	await holds /v1/accounts/12/payments '.items | map(.state) == ["handedOver", "pending", "pending"]'
+	await at_hub holds /v1/accounts/13/payments '.items | map(.state) == ["received", "received", "pending"]'
+
+	jq -n --argjson site "$(responses /v1/federation /v1/accounts/12{,/payments})" \
+		--argjson hub "$(at_hub responses /v1/federation /v1/accounts/13{,/payments})" \
+		'{$site, $hub} | del(.[]["/v1/federation"].uplink)' >"$out/portal/federation.json"
+	stop
+	pid=$hub_pid stop
+	for i in $site $hub; do
+		edgebft cluster down $i/cluster >/dev/null
+		publish $i/cluster
+	done
+	cp $hub/cluster/TEST-KEYS federation/
+	pack federation "$out/portal/federation.tar.zst"
+}
+
+# calls writes a marketplace with the files of a payer, Bob, and of a seller, Alice's station. Bob has paid for three
+# calls, and the station has claimed nothing. The station resells the portal's status, so it needs no other upstream.
+# It has no address of its own, because the payer would store that address and dial it in every test.
+calls() {
+	local keys=calls/keys station seller i
+	mkdir -p "$out/portal"
+	marketplace calls quorum
+	serve_portal calls
+	edgebft portal key new $keys/station.key >/dev/null
+	portal registrar account open $keys/station.key --tokens 10 >/dev/null
+	edgebft portal device $keys/station.key --maker $keys/maker.key --owner $keys/alice.key --portal "$url" --quiet \
+		--upstream "$url" --route /v1/status=2 >station.txt &
+	seller=$!
+	await grep -E '^[0-9a-f]{32}$' station.txt
+	station=$(head -1 station.txt)
+	edgebft portal spending limit --key $keys/bob.key --per-call 5 --per-day 200 >/dev/null
+	await portal bob call "$station/.edgebft/terms"
+	for i in 1 2 3; do portal bob call "$station/v1/status" -H "Idempotency-Key: call-$i" -o body >/dev/null; done
+	pid=$seller stop
+	edgebft portal spending list --key $keys/bob.key --json | jq -s --arg device "$station" --rawfile body body \
+		'{$device, payments: ., last: {key: "call-3", $body}}' >"$out/portal/calls.json"
+	stop
+	edgebft cluster down calls/cluster >/dev/null
+	publish calls/cluster
+	cp calls/cluster/TEST-KEYS calls/
+	pack calls "$out/portal/calls.tar.zst"
 }
 
 # results writes a store with cells of both modes and what the program says of it.
@@ -442,11 +578,12 @@ documents() {
 
 if [ $# -eq 0 ]; then
 	clusters
-	set -- application demo upgrade results market calibration suites interface documents
+	set -- application demo upgrade federation calls results market calibration suites interface documents
 fi
 for name in "$@"; do
 	case $name in
-	application | demo | upgrade | results | market | calibration | suites | interface | documents) "$name" ;;
+	application | demo | upgrade | federation | calls) "$name" ;;
+	results | market | calibration | suites | interface | documents) "$name" ;;
 	*)
 		line=$(declare -f clusters | grep -E "^ *make $name ") || { echo "there is no cluster $name" >&2; exit 2; }
 		eval "${line%;}"

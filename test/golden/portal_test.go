@@ -78,12 +78,23 @@ func TestOnlyStatusWarnsOfStoppedLedgerTime(t *testing.T) {
 // openDemo unpacks a demo and prepares its cluster to run on this machine.
 func openDemo(t *testing.T, archive string) (dir string, c *deploy.Cluster) {
 	dir = filepath.Join(unpack(t, archive), "demo")
+	return dir, openMarketplace(t, dir)
+}
+
+// openMarketplace prepares the cluster in an unpacked marketplace's directory to run on this machine.
+func openMarketplace(t *testing.T, dir string) *deploy.Cluster {
 	reassignPorts(t, filepath.Join(dir, "cluster"))
 	c, err := deploy.Open(filepath.Join(dir, "cluster"), run.Catalog())
 	require.NoError(t, err)
 	renewCertificates(t, c)
 	t.Cleanup(func() { stopReplicas(t, c) })
-	return dir, c
+	return c
+}
+
+// startPortal starts a cluster's portal without a broker, and with a rate limit that allows polling.
+func startPortal(t *testing.T, c *deploy.Cluster, flags ...string) (url string, stop func()) {
+	args := append([]string{"portal", "serve", c.Dir, "--mqtt=", "--reads=10000", "--log=warn"}, flags...)
+	return startServer(t, testenv.Program(t, "edgebft"), args...)
 }
 
 // demoPortal is a running portal of the demo in dir.
@@ -94,6 +105,27 @@ type demoPortal struct {
 
 func (p demoPortal) get(path string, into any) {
 	require.NoError(p.t, client.New(p.url).Get(p.t.Context(), path, into), path)
+}
+
+// requireResponses checks that the portal's responses contain the recorded responses, which are keyed by path.
+func (p demoPortal) requireResponses(recorded map[string]any) {
+	require.NotEmpty(p.t, recorded)
+	for path, was := range recorded {
+		var is any
+		p.get(path, &is)
+		require.Empty(p.t, missingOrChanged(path, was, is))
+	}
+}
+
+// awaitCurrentTime waits until ledger time has advanced twice. The first change may come from a recorded block that the
+// portal lacked; the second shows that the clock has ended the outage since the recording.
+func (p demoPortal) awaitCurrentTime() {
+	var s struct{ Time string }
+	p.get("/v1/status", &s)
+	for range 2 {
+		before := s.Time
+		p.await("/v1/status", &s, func() bool { return s.Time != before })
+	}
 }
 
 func (p demoPortal) status() (s portalStatus) {

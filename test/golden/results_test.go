@@ -79,7 +79,11 @@ func TestMarketplaceResults(t *testing.T) {
 		require.NoError(t, err)
 		require.NotContains(t, string(page), "not run yet")
 		due := runEdgebft(t, dir, "sweep", "market-suite.yaml", "--dry-run", "--json")
-		require.Equal(t, len(index), strings.Count(due, "recorded with model version "+recordedModelVersion(index)))
+		was, outdated := recordedModelVersion(index), len(index)
+		if was == fmt.Sprint(scenario.ModelVersion) {
+			outdated = 0
+		}
+		require.Equal(t, outdated, strings.Count(due, "recorded with model version "+was))
 	})
 }
 
@@ -98,6 +102,9 @@ func TestResumeWithNewModel(t *testing.T) {
 		dir := filepath.Join(unpack(t, archive), "store")
 		store := filepath.Join(dir, "results", "tiny")
 		was, is := recordedModelVersion(readTables(t, store)[filepath.Join(store, "index.csv")]), fmt.Sprint(scenario.ModelVersion)
+		if was == is {
+			t.Skip("the release has the current model version")
+		}
 		old := filepath.Join(store, "model-"+was)
 		before := map[string][]map[string]string{}
 		for path, rows := range readTables(t, store) {

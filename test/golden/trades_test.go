@@ -44,8 +44,7 @@ func TestDemoTrades(t *testing.T) {
 		program := testenv.Program(t, "edgebft")
 
 		// Without a clock, ledger time stays where the demo stopped, so no deadline has passed.
-		url, stop := startServer(t, program, "portal", "serve", c.Dir, "--no-clock", "--mqtt=", "--reads=10000",
-			"--log=warn")
+		url, stop := startPortal(t, c, "--no-clock")
 		p := demoPortal{t, dir, url}
 		require.Positive(t, p.status().Applied, "the portal must load its saved ledger while the validators are down")
 		startReplicas(t, c, testenv.Program(t, node.DaemonName))
@@ -54,12 +53,7 @@ func TestDemoTrades(t *testing.T) {
 			p.get("/v1/status", &s)
 			return s.Validators.Up == len(c.Replicas) && p.status().Applied >= final.Status.Applied
 		})
-		require.NotEmpty(t, want.Responses)
-		for path, was := range want.Responses {
-			var is any
-			p.get(path, &is)
-			require.Empty(t, missingOrChanged(path, was, is))
-		}
+		p.requireResponses(want.Responses)
 		p.claimChannel(want.Paid, want.Promised)
 		p.reportFirstEpoch(want.Service)
 		requireRecoveredFromLog(t, c)
