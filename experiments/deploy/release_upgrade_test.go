@@ -44,7 +44,7 @@ func upgradeUnderLoad(t *testing.T, released, protocol string, f int, edge bool)
 		require.NoError(t, err, "cluster %s: %s", verb, out)
 	}
 	t.Cleanup(func() { command(current, "down") })
-	command(released, "up", "--protocol", protocol, fmt.Sprint("--f=", f), "--workload=kv", "--clients=8",
+	command(released, "up", "--protocol", protocol, fmt.Sprint("--f=", f), "--workload=kv", "--clients=8", "--cluster-version=1",
 		"--set=workload.keys=64", "--set=client_hosts=1", "--set=options.checkpoint=8", fmt.Sprint("--set=options.edge=", edge))
 	// Only with the edge option does the old release raise the cluster version. The other test cases keep the initial
 	// version until the end.

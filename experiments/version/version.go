@@ -13,13 +13,13 @@ import (
 )
 
 // release is the number of the newest release. deploy/package/build.sh reads this line.
-const release = "0.5.0"
+const release = "0.6.0"
 
 const modulePath = "github.com/edgebft/edgebft"
 
 // Info identifies a program.
 type Info struct {
-	// Version is the tag of the build, or else the release number and the commit, as in v0.5.0+0123456789ab. A program
+	// Version is the tag of the build, or else the release number and the commit, as in v0.6.0+0123456789ab. A program
 	// of another module has that module's version, or "(devel)".
 	Version string `json:"version"`
 	// Revision is the commit, with the suffix -dirty if the program was built with uncommitted changes; "" if unknown.

@@ -133,12 +133,13 @@ var (
 	// follows a follower named "leaf-...".
 	sshInstallFlags = regexp.MustCompile(`(leaf-\w+) --hosts \S+ --user \w+| --user \w+`)
 	remoteHost      = regexp.MustCompile(`192\.168\.\d+\.\d+`)
-	listenFlag      = regexp.MustCompile(` --listen \S+`)
+	// fixedPortFlags matches the flags that name a fixed port on this machine.
+	fixedPortFlags = regexp.MustCompile(` --(listen|peer) \S+`)
 )
 
 // adaptToLocalhost fills in placeholders, and moves every address to a free loopback port.
 func (r *pageRunner) adaptToLocalhost(line string) string {
-	line = listenFlag.ReplaceAllString(line, "")
+	line = fixedPortFlags.ReplaceAllString(line, "")
 	if strings.Contains(line, " --join ") {
 		line += " --listen " + r.freeLoopbackAddress()
 	} else if strings.HasPrefix(line, "edgebft ") {
@@ -149,7 +150,7 @@ func (r *pageRunner) adaptToLocalhost(line string) string {
 				line += " --" + name + " 127.0.0.1:0"
 			}
 		}
-		if flags.Lookup("portal") != nil {
+		if flags.Lookup("portal") != nil && !flags.Changed("portal") {
 			if r.portal == "" {
 				r.runLine("edgebft portal serve edgebft-cluster")
 			}

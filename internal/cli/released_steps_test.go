@@ -10,6 +10,8 @@ import (
 	"image/jpeg"
 	"log/slog"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"regexp"
 	"slices"
@@ -57,7 +59,7 @@ const (
 
 // stepOf returns the first step that matches a line.
 func stepOf(line string) releasedStep {
-	for _, s := range slices.Concat(clusterSteps(), marketSteps()) {
+	for _, s := range slices.Concat(clusterSteps(), federationSteps(), marketSteps()) {
 		if regexp.MustCompile(s.linePattern).MatchString(line) {
 			return s
 		}
@@ -79,6 +81,7 @@ func clusterSteps() []releasedStep {
 	discard := func(r *pageRunner, _ *shellJob) { r.discardEdgeCluster() }
 	return []releasedStep{
 		{linePattern: `cluster (deploy|uninstall) `, skipReason: "it needs SSH and systemd; package remote tests it"},
+		{linePattern: `--scenario results/site/|edge/installer.key`, skipReason: "it needs calibrated boards"},
 		{linePattern: `^(edgebft|\./\w+) load`, extraFlags: " --duration 1s --set window.warmup=0s --set window.cooldown=0s"},
 		{linePattern: `^\./\w+ sim`, extraFlags: " --duration 100ms"},
 		{linePattern: `^\./\w+ check`, extraFlags: " --seeds 5"},
@@ -89,6 +92,7 @@ func clusterSteps() []releasedStep {
 		},
 		{linePattern: `cluster init edge`, before: (*pageRunner).discardEdgeCluster},
 		{linePattern: `cluster up edge( |$)`, after: func(r *pageRunner, _ *shellJob) { r.edgeClusterRunning = true }},
+		{linePattern: `cluster up site `, extraFlags: " --wait 2m"}, // as the page advises for a busy machine
 		{linePattern: `cluster down --purge`, before: (*pageRunner).stopServers},
 		{linePattern: `cluster watch`, extraFlags: " --count 2"},
 		{linePattern: `backup edge /mnt`, before: setupWith("edgebft load edge"), wantOutput: `[0-9a-f]{64}`, placeholder: "446ae47b2681216c..."},
@@ -127,6 +131,10 @@ func clusterSteps() []releasedStep {
 			},
 		},
 		{linePattern: `^edgebft gateway`, isServer: true, wantOutput: printedURL, placeholder: "http://127.0.0.1:8470"},
+		{linePattern: `^\./\w+ gateway`, isServer: true, extraFlags: " --listen 127.0.0.1:0", wantOutput: printedURL},
+		{linePattern: `device enrol .*\$KEY`, wantOutput: `1 enrolled`, before: func(r *pageRunner) {
+			r.replacements["$KEY"] = r.await(r.runLine("./store cluster device key meter-1.pem"), `^[0-9a-f]{64}$`)
+		}},
 		{linePattern: `^curl.*https:`, extraFlags: " --fail --noproxy 127.0.0.1 --cacert tls.crt"},
 		{linePattern: `^curl`, extraFlags: " --fail --noproxy 127.0.0.1"},
 	}
@@ -138,6 +146,43 @@ func (r *pageRunner) discardEdgeCluster() {
 	}
 	r.edgeClusterRunning = false
 	require.NoError(r, os.RemoveAll(r.path("edge")))
+}
+
+// federationSteps opens one site at a hub. The site's Alice pays the hub's Bob.
+func federationSteps() []releasedStep {
+	const hubPortal, exampleChain = "http://127.0.0.1:8090", "2971215073"
+	field := func(r *pageRunner, url, path, name string) string {
+		var fields map[string]json.RawMessage
+		require.NoError(r, client.New(url).Get(r.Context(), path, &fields))
+		return strings.Trim(string(fields[name]), `"`)
+	}
+	return []releasedStep{
+		{linePattern: `portal serve hub/`, isServer: true, wantOutput: "^" + printedURL, placeholder: hubPortal, after: (*pageRunner).usePortal},
+		{linePattern: `portal serve .*--hub `, isServer: true, after: (*pageRunner).usePortal},
+		{linePattern: `federation status`, after: func(r *pageRunner, _ *shellJob) {
+			hub := r.replacements[hubPortal]
+			r.replacements["$HUB"] = field(r, hub, "/v1/federation", "fingerprint")
+			r.replacements["$SITE"] = field(r, r.portal, "/v1/federation", "fingerprint")
+			r.replacements["$BOB"] = field(r, hub, "/v1/accounts/13", "key")
+			r.replacements[exampleChain] = field(r, hub, "/v1/federation", "chain")
+		}},
+		{
+			linePattern: `federation pay `,
+			before: func(r *pageRunner) {
+				r.awaitResponse("/v1/federation/destinations/"+r.replacements[exampleChain], `"open"`)
+			},
+			after: func(r *pageRunner, _ *shellJob) { r.awaitResponse("/v1/accounts/12/payments", `"handedOver"`) },
+		},
+		{linePattern: `federation payments`, wantOutput: `handedOver`},
+		{linePattern: `federation freeze.*administrator-0`, before: func(r *pageRunner) {
+			r.replacements[exampleChain] = field(r, r.portal, "/v1/federation", "chain")
+		}, after: signAsSecondAdministrator},
+		{linePattern: `federation payout`, after: signAsSecondAdministrator},
+	}
+}
+
+func signAsSecondAdministrator(r *pageRunner, j *shellJob) {
+	r.sh(strings.Replace(j.line, "administrator-0", "administrator-1", 1))
 }
 
 func marketSteps() []releasedStep {
@@ -165,12 +210,26 @@ func marketSteps() []releasedStep {
 			setupWith(approve+"0.key", approve+"1.key")(r)
 			require.Contains(r, r.sh(j.line), "is at version")
 		}},
-		{linePattern: `portal param`, after: func(r *pageRunner, j *shellJob) {
-			r.sh(strings.Replace(j.line, "administrator-0", "administrator-1", 1))
-		}},
+		{linePattern: `portal param`, after: signAsSecondAdministrator},
 
 		{linePattern: `portal device.*--reading-price`, isServer: true, wantOutput: printedID, placeholder: "DEVICE"},
+		{
+			linePattern: `portal device.*--upstream`, isServer: true, extraFlags: " --listen 127.0.0.1:0",
+			before: (*pageRunner).startUpstream, wantOutput: printedID, placeholder: "DEVICE",
+		},
+		{
+			linePattern: `portal device.*--owner site/`, isServer: true, wantOutput: printedID, placeholder: exampleDevice,
+			after: (*pageRunner).interrupt, // its key is replaced next
+		},
+		{
+			linePattern: `portal device.*--title Gate`, isServer: true, wantOutput: printedID, placeholder: exampleDevice,
+			after: func(r *pageRunner, j *shellJob) {
+				r.interrupt(j)
+				r.postServiceInDistrict("52.51,13.39,52.53,13.42")
+			},
+		},
 		{linePattern: `portal device`, isServer: true, wantOutput: printedID, placeholder: exampleDevice},
+		{linePattern: `portal key replace.*--key site/`},
 		{
 			linePattern: `portal key replace`, before: func(r *pageRunner) { r.runLine("edgebft portal demo shop"); r.useStoppedPlug() },
 		},
@@ -187,10 +246,17 @@ func marketSteps() []releasedStep {
 			r.outcomeWaiters = append(r.outcomeWaiters, func() { r.await(j, `msg=revealed`); r.await(j, `, password `) })
 		}},
 		{linePattern: `channel pay`, wantOutput: `(^\d{4}-.*\n){2}`},
+		// A second call brings the total to that of the two readings, which "channel close" checks.
+		{linePattern: `portal call DEVICE/forecast`, wantOutput: `GET /forecast`, after: func(r *pageRunner, j *shellJob) { r.sh(j.line) }},
+		{linePattern: `firmware publish`, before: setupWith("echo firmware > p100.bin")},
 		{linePattern: `channel close`, after: func(r *pageRunner, _ *shellJob) { r.awaitResponse("/v1/accounts/13", `"balance":"49996"`) }},
 
 		{linePattern: `service post.*--district`, wantOutput: printedID, placeholder: exampleServiceID},
 		{linePattern: `service post --key`, after: func(r *pageRunner, j *shellJob) { r.expectVerdict(j, "pass|fail") }},
+		{
+			linePattern: `service post.*--uptime 95 .*--epoch 20s`, wantOutput: printedID, placeholder: exampleServiceID,
+			after: func(r *pageRunner, j *shellJob) { r.expectVerdict(j, "pass|fail") },
+		},
 		{linePattern: `service watch`, extraFlags: " --count 2"},
 		{linePattern: `service end`, after: (*pageRunner).postServiceForProviderCamera},
 		{linePattern: `service post.*--resolution`, before: (*pageRunner).useGardenCamera, after: func(r *pageRunner, j *shellJob) {
@@ -203,10 +269,14 @@ func marketSteps() []releasedStep {
 		},
 		{linePattern: `provide.*--frames`, isServer: true, before: (*pageRunner).startCamera, after: (*pageRunner).awaitOffer},
 		{linePattern: `provide.*--from`, isServer: true, before: (*pageRunner).startHomeBroker, after: (*pageRunner).awaitOffer},
+		{linePattern: `provide.*--price 10/20s`, isServer: true}, // its service is posted later
 		{linePattern: `portal provide`, isServer: true, after: (*pageRunner).awaitOffer},
 		{linePattern: `portal verify --key shop`, isServer: true, extraFlags: " --state hired.json", wantOutput: `verifying`},
 		{linePattern: `portal verify`, isServer: true, wantOutput: `verifying`},
 		{linePattern: `portal audit`, isServer: true, after: func(r *pageRunner, _ *shellJob) {
+			if r.servicePostJob == nil { // from release 0.5 on, the page posts a service with short epochs later
+				return
+			}
 			// The documented service would get its first verdict only after two hours. To test the payment, post the same
 			// service again with short epochs.
 			r.expectVerdict(r.start(r.servicePostJob.line+" --epoch 15s --epochs 8 --uptime 10"), "pass")
@@ -309,8 +379,19 @@ func (r *pageRunner) postServiceForProviderCamera(*shellJob) {
 		"edgebft portal key new hired.key",
 		"edgebft portal maker certify hired.key hired.cert --key optics.key --model C720")(r)
 	r.interrupt(r.runLine("edgebft portal device hired.key --certificate hired.cert --owner shop/keys/provider.key --lat 48 --lon 11"))
+	r.postServiceInDistrict("47,10,49,12")
+}
+
+func (r *pageRunner) postServiceInDistrict(district string) {
 	r.servicePostJob = r.runLine("edgebft portal service post --key shop/keys/bob.key --price 12 --fee 3 --stake 100 --epoch 1m " +
-		"--resolution 720 --delay 1s --district 47,10,49,12")
+		"--resolution 720 --delay 1s --district " + district)
+}
+
+// startUpstream stands in for the web server whose calls a device sells.
+func (r *pageRunner) startUpstream() {
+	upstream := httptest.NewServer(http.HandlerFunc(echoRequest))
+	r.Cleanup(upstream.Close)
+	r.replacements["http://127.0.0.1:8000"] = upstream.URL
 }
 
 func (r *pageRunner) useStoppedPlug() {

@@ -43,6 +43,7 @@ var (
 var pagesWithOwnTest = map[string]string{
 	"bft-tutorial.md":      "research/bft-tutorial.md",
 	"instance-tutorial.md": "research/instance-tutorial.md",
+	"modifying-chain.md":   "research/modifying-chain.md",
 	"application-bugs.md":  "operations/application-bugs.md",
 	"portal-api.md":        "reference/http-api.md",
 	"http-api.md":          "reference/http-api.md",
