@@ -29,24 +29,29 @@ func (x *Replica) withBatches(m *ViewChange) *ViewChange {
 // collectBatches reports whether every uncommitted batch of m is attached or already stored. If so, it keeps the
 // attached batches to answer FETCH. A view could not start if it selected a batch that no replica can supply.
 func (x *Replica) collectBatches(m *ViewChange) bool {
-	attached := make(map[protocols.Digest][]protocols.Request)
-	for i := range m.Batches {
-		if d, ok := x.checkedBatchDigest(m.Batches[i].Requests); ok {
-			attached[d] = m.Batches[i].Requests
-		}
+	attached, complete := x.attachedBatches(m)
+	if !complete {
+		return false
 	}
-	need := m.uncommittedDigests()
-	for _, d := range need {
-		if !x.log.hasBatch(d) && attached[d] == nil {
-			return false
-		}
-	}
-	for _, d := range need {
+	for _, d := range m.uncommittedDigests() {
 		if attached[d] != nil {
 			x.viewChange.attachedBatches[d] = attached[d]
 		}
 	}
 	return true
+}
+
+// attachedBatches returns the batches of m by digest, and whether every uncommitted batch is attached or already stored.
+func (x *Replica) attachedBatches(m *ViewChange) (attached map[protocols.Digest][]protocols.Request, complete bool) {
+	attached = make(map[protocols.Digest][]protocols.Request)
+	for i := range m.Batches {
+		if d, ok := x.checkedBatchDigest(m.Batches[i].Requests); ok {
+			attached[d] = m.Batches[i].Requests
+		}
+	}
+	return attached, !slices.ContainsFunc(m.uncommittedDigests(), func(d protocols.Digest) bool {
+		return !x.log.hasBatch(d) && attached[d] == nil
+	})
 }
 
 // detectFaults runs fault detection on the union of all VC-FINALs. If it suspects a FORK-II, it sends FORK-II-QUERY and

@@ -3,6 +3,8 @@
 package xpaxos
 
 import (
+	"slices"
+
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -228,31 +230,32 @@ func (x *Replica) mergeRecalls() bool {
 			x.storePeerEntry(protocols.NodeID(from), &r.Change.Log[i])
 		}
 	}
-	if x.opt.detectFaults {
+	if x.opt.detectFaults && !x.diskLoss.awaitsRecalls(x.cfg, x.env.Now()) { // a late RECALL may expose a forged log
 		x.adoptPrepareLog()
 	}
 	x.commitAndExecute()
 	return len(x.missingBatches()) == 0
 }
 
-// adoptPrepareLog adopts the most recent prepare log among the RECALLs. That log contains every entry that an earlier
-// incarnation signed, so fault detection will not accuse this replica.
+// adoptPrepareLog adopts the most recent credible prepare log among the RECALLs. That log contains every entry that an
+// earlier incarnation signed, so fault detection will not accuse this replica.
 func (x *Replica) adoptPrepareLog() {
 	var best *ViewChange
+	var attached map[protocols.Digest][]protocols.Request
 	for _, r := range x.diskLoss.recalls {
-		if r != nil && (best == nil || r.Change.Pre > best.Pre ||
-			r.Change.Pre == best.Pre && r.Change.lastPreparedSlot() > best.lastPreparedSlot()) {
-			best = &r.Change
+		if r == nil {
+			continue
+		}
+		m := &r.Change
+		if best != nil && (m.Pre < best.Pre || m.Pre == best.Pre && m.lastPreparedSlot() <= best.lastPreparedSlot()) {
+			continue
+		}
+		if batches, complete := x.attachedBatches(m); complete && !x.isForgedPrepareLog(m) {
+			best, attached = m, batches
 		}
 	}
 	if best == nil || best.Pre < x.log.prepareView {
 		return
-	}
-	attached := make(map[protocols.Digest][]protocols.Request)
-	for i := range best.Batches {
-		if d, ok := x.checkedBatchDigest(best.Batches[i].Requests); ok {
-			attached[d] = best.Batches[i].Requests
-		}
 	}
 	for i := range best.Prepares {
 		p := &best.Prepares[i]
@@ -270,6 +273,24 @@ func (x *Replica) adoptPrepareLog() {
 	if best.Pre > 0 {
 		x.storeViewOrigin(&Origin{View: best.Pre, End: best.lastPreparedSlot(), Confirms: best.Confirms})
 	}
+}
+
+// isForgedPrepareLog reports whether a RECALL has a prepare log that contradicts the commit log, or comes from a
+// primary that proposed other batches to a follower. This replica would be accused of the faults in such a log.
+func (x *Replica) isForgedPrepareLog(m *ViewChange) bool {
+	own := *m // the sender may have signed further entries since it answered, but this replica has not
+	own.Replica = x.env.Self()
+	for _, s := range x.log.slots {
+		if s.entry != nil && contradictionKind(&own, s.entry) != 0 {
+			return true
+		}
+	}
+	return m.Replica == m.Primary && slices.ContainsFunc(x.diskLoss.recalls, func(r *Recall) bool {
+		return r != nil && r.Change.Pre == m.Pre && slices.ContainsFunc(r.Change.Prepares, func(c Chosen) bool {
+			p := m.prepareAt(c.Seq)
+			return p != nil && p.Digest != c.Digest
+		})
+	})
 }
 
 // lastPreparedSlot returns the last slot of the prepare log, or the stable checkpoint's slot if that log is empty.

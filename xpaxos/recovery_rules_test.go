@@ -119,7 +119,9 @@ func TestWipedReplicaRejoinsOnlyIfTheRecalledEntriesFitItsLog(t *testing.T) {
 
 func TestWipedReplicaAdoptsTheMostRecentPrepareLogWithinItsWindow(t *testing.T) {
 	recall := func(view uint64, slots int) *Recall {
-		return &Recall{Change: ViewChange{Pre: view, Prepares: newViewOf(0, view, make([]uint64, slots)...).Chosen}}
+		return &Recall{Change: ViewChange{
+			Pre: view, Prepares: newViewOf(0, view, make([]uint64, slots)...).Chosen, Batches: []Batch{{Requests: batchOf(0)}},
+		}}
 	}
 	for name, c := range map[string]struct {
 		recalls    []*Recall
@@ -136,6 +138,47 @@ func TestWipedReplicaAdoptsTheMostRecentPrepareLogWithinItsWindow(t *testing.T) 
 		m := x.buildViewChange(2)
 		require.Equal(t, c.view, m.Pre, name)
 		require.Equal(t, recall(c.view, int(c.last)).Change.Prepares[2:], m.Prepares, name)
+	}
+}
+
+// Replica 2 of five has voted for batches 1 and 2, of which follower 1 has committed the first. The primary's RECALL
+// arrives first, and has a longer prepare log.
+func TestWipedReplicaRejectsAForgedPrepareLog(t *testing.T) {
+	recall := func(id protocols.NodeID, log []Entry, batches ...uint64) *Recall {
+		m := recallOf(id, 3, log...)
+		m.Change.Prepares = newViewOf(0, 0, batches...).Chosen
+		for _, b := range batches {
+			m.Change.Batches = append(m.Change.Batches, Batch{Requests: batchOf(b)})
+		}
+		return m
+	}
+	committed := []Entry{entryOf(0, 1, digestOf(1), 0, 1, 2)}
+	withoutBatch := recall(0, nil, 1, 2, 3)
+	withoutBatch.Change.Batches = withoutBatch.Change.Batches[:2]
+	laterView := recall(0, nil)
+	laterView.Change.Pre = 1
+	for _, id := range (nodes{0, 1, 3}) {
+		laterView.Change.Confirms = append(laterView.Change.Confirms, *confirmOf(id, 1, protocols.Digest{1}))
+	}
+	for name, c := range map[string]struct {
+		primary *Recall
+		want    []uint64
+	}{
+		"true log":                  {recall(0, nil, 1, 2, 3), []uint64{1, 2, 3}},
+		"other committed batch":     {recall(0, nil, 7, 2, 3), []uint64{1, 2}},
+		"other prepared batch":      {recall(0, nil, 1, 7, 3), []uint64{1, 2}},
+		"batch that does not exist": {withoutBatch, []uint64{1, 2}},
+		"empty log of a later view": {laterView, []uint64{1, 2}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, 2, 5, withDetection).boot(protocols.Boot{Kind: protocols.Wiped}).enterView(2)
+			f.receive(0, c.primary).receive(3, recall(3, nil)).receive(4, recall(4, nil))
+			f.receive(3, lazyOf(entryOf(1, 4, digestOf(4), 0, 1, 3), batchOf(4))) // unknown to all RECALLs
+			f.replica.continueDiskRecovery(true)
+			f.receive(1, recall(1, committed, 1, 2))
+			require.False(t, f.replica.diskLoss.recovering())
+			require.Equal(t, newViewOf(0, 0, c.want...).Chosen, f.replica.buildViewChange(3).Prepares)
+		})
 	}
 }
 
