@@ -82,9 +82,18 @@ func TestRestartedReplicaResendsViewChangeAndVCFinal(t *testing.T) {
 	f := passiveAtSlot2(t).enterView(1)
 	own := sentOnce[*ViewChange](f)
 	final := sentOnce[*VCFinal](f.receive(0, viewChangeOf(0, 1)).waitTwoDelta())
-	f.boot(f.Crash()).receive(0, viewChangeOf(0, 1), viewChangeOf(1, 1), &Status{View: 1, Changes: nodes{2}, Finals: nodes{2}})
+	f.boot(f.Crash()).receive(1, viewChangeOf(1, 1)).receive(0, viewChangeOf(0, 1), &Status{View: 1, Changes: nodes{2}, Finals: nodes{2}})
 	require.Equal(t, encode(own), encode(sentOnce[*ViewChange](f)))
 	require.Equal(t, encode(final), encode(sentOnce[*VCFinal](f)))
+}
+
+// A Byzantine replica can obtain a VIEW-CHANGE for a future view from a replica that is about to lose its disk, by
+// ending views for that replica only. That message lacks the commits of the next incarnation.
+func TestRelayedViewChangeDoesNotDisplaceTheSignersOwn(t *testing.T) {
+	f := followerOfView1(t)
+	require.False(t, f.reacts(0, viewChangeOf(1, 1)))
+	final := sentOnce[*VCFinal](f.receive(0, viewChangeOf(0, 1)).receive(1, viewChangeOf(1, 1, committedEntryAt(1))))
+	require.Len(t, final.Set[1].Log, 1)
 }
 
 func TestRecallIsSentOnlyWithinTheView(t *testing.T) {
@@ -104,7 +113,7 @@ func TestBarredViewsSurviveARestart(t *testing.T) {
 func TestWipedReplicaJoinsItsFirstSafeViewWithTheDeferredMessages(t *testing.T) {
 	f := newFixture(t, 2, 3)
 	f.replica.diskLoss = diskLoss{logIncomplete: true, firstSafeView: 1}
-	f.enterView(1).receive(0, viewChangeOf(0, 1), viewChangeOf(1, 1), recallOf(0, 2))
+	f.enterView(1).receive(1, viewChangeOf(1, 1)).receive(0, viewChangeOf(0, 1), recallOf(0, 2))
 	require.Empty(t, f.Sends)
 	require.Len(t, sentOnce[*VCFinal](f.receive(1, recallOf(1, 2))).Set, 3)
 }

@@ -200,7 +200,8 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 	case *probe.Offer:
 		x.onOffer(e.From, m)
 	case *ViewChange:
-		if !v.All() {
+		// A relayed message may be from an earlier incarnation of its signer, and would displace the current one.
+		if !v.All() || e.From != m.Replica {
 			return
 		}
 		x.notePeerView(m.Replica, m.View)
