@@ -33,6 +33,12 @@ func TestFinalityModel(t *testing.T) {
 		{"an unbarred passive replica replaces a CONFIRM", []string{"-DT=2", "-DFINAL=UNBARRED_STAND_IN"}, false},
 		{"any three unbarred replicas confirm", []string{"-DT=2", "-DFINAL=ANY_UNBARRED"}, false},
 		{"recovery takes the first quorum", []string{"-DT=2", "-DRECALL_WAITS=false"}, false},
+		{"a barred replica is silent", []string{"-DT=2", "-DBARRED_REPORTS=false"}, false},
+		// After one disk loss, only a false Last bars a replica from view 3.
+		{"silent after a false Last", []string{"-DT=2", "-DBARRED_REPORTS=false", "-DONE_LOSS=true", "-DLATER_VIEW=3"}, false},
+		{"silent after true answers", []string{
+			"-DT=2", "-DBARRED_REPORTS=false", "-DONE_LOSS=true", "-DLATER_VIEW=3", "-DFALSE_LAST=false",
+		}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -44,8 +50,8 @@ func TestFinalityModel(t *testing.T) {
 				return string(out)
 			}
 			run("spin", append(c.macros, "-a", model)...)
-			run("gcc", "-w", "-DSAFETY", "-o", "pan", "pan.c")
-			report := run("./pan", "-w20", "-m1000000")
+			run("gcc", "-O1", "-w", "-DSAFETY", "-o", "pan", "pan.c")
+			report := run("./pan", "-w22", "-m1000000")
 			t.Log(report)
 			if !c.safe {
 				require.Contains(t, report, "assertion violated")
