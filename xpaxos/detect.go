@@ -13,8 +13,9 @@ import (
 //
 // Invariant: viewOrigins has at most one element per view, and the origin of the prepare log's view is never evicted.
 type faultDetection struct {
-	viewOrigins []Origin               // oldest first
-	accusations map[accusationKey]bool // the accusations that this replica has broadcast
+	viewOrigins      []Origin                 // oldest first
+	accusations      map[accusationKey]bool   // the accusations that this replica has broadcast
+	accusationCounts map[protocols.NodeID]int // the number of those accusations, per accused replica
 }
 
 // withBatches returns a copy of this replica's VIEW-CHANGE with its uncommitted batches attached.
@@ -41,7 +42,8 @@ func (x *Replica) collectBatches(m *ViewChange) bool {
 	return true
 }
 
-// attachedBatches returns the batches of m by digest, and whether every uncommitted batch is attached or already stored.
+// attachedBatches returns the batches of m by digest, and whether every uncommitted batch is attached or already
+// stored.
 func (x *Replica) attachedBatches(m *ViewChange) (attached map[protocols.Digest][]protocols.Request, complete bool) {
 	attached = make(map[protocols.Digest][]protocols.Request)
 	for i := range m.Batches {
@@ -128,9 +130,9 @@ func (x *Replica) sendConfirm() {
 }
 
 // dropsCommitOf reports whether s, the selection from kept, omits a commit or checkpoint that one of the other
-// VIEW-CHANGEs in all proves. A replica that has recovered from disk loss can be excluded although it is correct, and it
-// may be the only correct holder of a commit. A Byzantine replica cannot use this rule to end views: it holds no commit
-// that is missing from the prepare logs of the correct replicas that signed it.
+// VIEW-CHANGEs in all proves. A replica that has recovered from disk loss can be excluded although it is correct, and
+// it may be the only correct holder of a commit. A Byzantine replica cannot use this rule to end views: it holds no
+// commit that is missing from the prepare logs of the correct replicas that signed it.
 func (s *selectedLog) dropsCommitOf(all, kept []*ViewChange) bool {
 	committedSince := func(view, seq uint64) bool {
 		return slices.ContainsFunc(kept, func(m *ViewChange) bool {
@@ -261,7 +263,8 @@ type accusationKey struct {
 	view    uint64
 }
 
-// maxAccusations bounds the accusations that a replica records. Further accusations are not forwarded.
+// maxAccusations bounds the accusations that a replica records. Further accusations are not forwarded. Each accused
+// replica has an equal share, because a Byzantine replica can prove its own faults for any number of views.
 const maxAccusations = 1 << 12
 
 // accuse broadcasts a proven fault unless it was broadcast before, and reports whether it sent it.
@@ -270,9 +273,10 @@ func (x *Replica) accuse(a *Accusation) bool {
 		x.viewChange.accused[a.Accused] = true
 	}
 	k := accusationKey{a.Accused, a.Kind, a.View}
-	if x.wal.replaying || x.detection.accusations[k] || len(x.detection.accusations) == maxAccusations {
+	if x.wal.replaying || x.detection.accusations[k] || x.detection.accusationCounts[a.Accused] >= maxAccusations/x.cfg.N {
 		return false
 	}
+	x.detection.accusationCounts[a.Accused]++
 	x.detection.accusations[k] = true
 	x.env.Emit(protocols.Event{
 		Kind: protocols.EventProtocol, View: a.View, Seq: a.Seq, Peer: a.Accused,

@@ -232,3 +232,17 @@ func TestOriginOfAnOldViewIsKeptUntilItsInitialLogIsStable(t *testing.T) {
 		require.Len(t, f.stabilize().replica.detection.viewOrigins, kept, "the initial log ends at %d", end)
 	}
 }
+
+// Replica 0 accuses itself for many views. A fault of replica 1 must still be reported.
+func TestAccusationsAgainstOneReplicaDoNotSilenceOthers(t *testing.T) {
+	equivocation := func(id protocols.NodeID, view uint64) *Accusation {
+		changes := []ViewChange{*viewChangeOf(id, view), *viewChangeAfterSlot1(id, view)}
+		return &Accusation{Kind: Equivocation, View: view, Accused: id, Changes: changes}
+	}
+	f := newFixture(t, 2, 3, withDetection)
+	for view := range uint64(maxAccusations) {
+		f.receive(0, equivocation(0, view+1))
+	}
+	require.Len(t, f.replica.detection.accusations, maxAccusations/3)
+	sentOnce[*Accusation](f.receive(0, equivocation(1, 1)))
+}

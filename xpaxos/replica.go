@@ -94,7 +94,9 @@ func NewReplica(c *protocols.Config) *Replica {
 		checkpoints: checkpointState{votes: make(map[uint64]*checkpointVotes)},
 		views:       viewHistory{futureSuspects: make(map[uint64]*Suspect), peerViews: make([]uint64, c.N)},
 		deferred:    deferredQueue{perSender: make([]int, c.N)},
-		detection:   faultDetection{accusations: make(map[accusationKey]bool)},
+		detection: faultDetection{
+			accusations: make(map[accusationKey]bool), accusationCounts: make(map[protocols.NodeID]int),
+		},
 		timing: timingState{
 			adaptiveTimeout: backoff.Timeout{Base: opt.requestTimeout, Max: max(opt.requestTimeout, opt.maxTimeout)},
 		},
