@@ -119,8 +119,8 @@ func (a *Accusation) spansIncarnations() bool {
 	return a.Kind == Equivocation && (a.Changes[0].Forgot || a.Changes[1].Forgot)
 }
 
-// findFaults looks for faulty senders in a set of VIEW-CHANGEs that is sorted by sender. For each VIEW-CHANGE it returns
-// at most one equivocation, one other proven fault, and one suspected FORK-II.
+// findFaults looks for faulty senders in a set of VIEW-CHANGEs that is sorted by sender. For each VIEW-CHANGE it
+// returns at most one equivocation, one other proven fault, and one suspected FORK-II.
 func findFaults(view uint64, set []*ViewChange) (proven, suspected []Accusation) {
 	// base is the slot of the highest checkpoint. A FORK-II at or below it is harmless, and the evidence for it has
 	// been pruned.

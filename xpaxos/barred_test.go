@@ -19,8 +19,8 @@ import (
 )
 
 // Replicas 0, 1 and 2 of five commit a request, which no passive replica gets. Replica 1 then turns Byzantine: it drops
-// its log, ends two views, stalls the third, and answers the recovery of replica 2 with a false Last. After that recovery
-// replica 0 crashes, so only replica 2 can report the request.
+// its log, ends two views, stalls the third, and answers the recovery of replica 2 with a false Last. After that
+// recovery replica 0 crashes, so only replica 2 can report the request.
 func TestRecoveredReplicaPreservesARequestDespiteAFalseRecall(t *testing.T) {
 	const lossAt, crashAt = time.Second, time.Second + 1100*hop
 	for name, c := range map[string]struct {
@@ -131,7 +131,8 @@ func TestRecoveredReplicaReportsItsLogInEveryView(t *testing.T) {
 	}
 }
 
-// recommitSlot1 replaces the entry of slot 1 at replica 4 with one of the given view, unless the replica is active in it.
+// recommitSlot1 replaces the entry of slot 1 at replica 4 with one of the given view, unless the replica is active in
+// it.
 func (f *fixture) recommitSlot1(view uint64) {
 	if g := f.replica.groups.At(view); !g.Has(4) {
 		f.receive(0, lazyOf(entryOf(view, 1, digestOf(1), g.Members...), batchOf(1)))
@@ -189,8 +190,8 @@ func TestRecoveredReplicaJoinsAPendingViewChangeOnRequest(t *testing.T) {
 
 func setForgot(m *ViewChange) { m.Forgot = true }
 
-// mergeWith runs the change to view 1 at replica 2 of three, up to fault detection. The replica gets the VIEW-CHANGE own
-// from replica 1, and the VC-FINAL of the primary holds other instead.
+// mergeWith runs the change to view 1 at replica 2 of three, up to fault detection. The replica gets the VIEW-CHANGE
+// own from replica 1, and the VC-FINAL of the primary holds other instead.
 func mergeWith(t *testing.T, primary, own, other *ViewChange) *fixture {
 	f := newFixture(t, 2, 3, withDetection).enterView(1)
 	final := sentOnce[*VCFinal](f.receive(0, primary).receive(1, own))

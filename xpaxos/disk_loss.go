@@ -16,14 +16,18 @@ import (
 // Invariant: the replica never contradicts an earlier incarnation. A correct replica ends a view only after n-t
 // replicas have entered it (see suspectIfBarred and quorumEnteredView), and one of those is among any n-t that answer.
 // So if v is the highest reported view, no earlier incarnation got beyond v+1, or beyond v if all active replicas of v
-// answer that they are still in v. Up to that view, the replica is barred: it casts no vote, and ends the views in which
-// it would be active. Here v+1 stands for the successor of v in viewOrder.
+// answer that they are still in v. Up to that view, the replica is barred: it casts no vote, and ends the views in
+// which it would be active. Here v+1 stands for the successor of v in viewOrder.
+//
+// The bar cannot cover views that Byzantine active replicas ended for the earlier incarnation alone, just before the
+// loss. That incarnation cast no vote in them, because a view starts only after n-t replicas have entered it. It may
+// have signed a VIEW-CHANGE, which can get the replica accused, but cannot hide a commit (see dropsCommitOf).
 //
 // Invariant: once recovered, the replica reports its log in every view change. The bar rests on unproved answers, so it
 // must not withhold the log. In a barred view the VIEW-CHANGE has the flag Forgot, which makes it a supplement to any
 // VIEW-CHANGE of an earlier incarnation. Either one holds every commit that the replica contributed to, because it
-// contributes to none while it is barred. A false Recall.Last therefore costs only view changes: the bar ends at most n+1
-// views after the view in which it was set, also if a correct replica passed the value on.
+// contributes to none while it is barred. A false Recall.Last therefore costs only view changes: the bar ends at most
+// n+1 views after the view in which it was set, also if a correct replica passed the value on.
 //
 // Invariant: the recovered log holds every commit that an earlier incarnation contributed to. Such a commit is in the
 // logs of all other active replicas of its view. One of them is among the replicas that answer, and it has left that

@@ -82,14 +82,19 @@
 //   - A replica that lost its disk is Byzantine in the model. It detects the loss and signs nothing until n-t other
 //     replicas in its view have reported their commit logs, the rest have had 2Δ to do so, and it has fetched the
 //     contents. It is then a full member again, with or without load, but is barred from views that an earlier
-//     incarnation may have entered: it sends no VIEW-CHANGE for them, and ends those in which it is active. Type
-//     diskLoss explains why it neither contradicts an earlier incarnation nor loses a commit. If more than t replicas
-//     lose their disks before the first has recovered, the cluster continues without the data that only they held.
+//     incarnation may have entered: it ends those in which it is active. It still reports its log for each of them, in
+//     a VIEW-CHANGE with the flag Forgot, because one false answer can extend the bar by n views. Type diskLoss
+//     explains why it neither contradicts an earlier incarnation nor loses a commit. If more than t replicas lose their
+//     disks before the first has recovered, the cluster continues without the data that only they held.
+//   - A VIEW-CHANGE is accepted only from its signer, so that no replica can substitute one of an earlier incarnation.
 //   - Fault detection compares a replica's prepare log with its signatures in the commit logs of other replicas, active
 //     or passive. It also accuses a replica that signs two VIEW-CHANGEs for one view. The only penalty is that the
 //     accused replica's messages are excluded from one view change. A replica that confirmed a view keeps the view's
 //     VC-FINALs even if the view never starts, because the primary may claim that it did. Uncommitted batches are
 //     included in the VIEW-CHANGE, because the sender may hold the only copy.
+//   - Two VIEW-CHANGEs are no ground for an accusation if one has the flag Forgot, although releases up to 0.5 accuse
+//     their signer. All releases exclude both. A view therefore ends if it would start without a commit that only an
+//     excluded replica reports (selectedLog.dropsCommitOf).
 //
 // # Finality
 //
@@ -97,19 +102,21 @@
 // replicas of a view have confirmed, with CONFIRM or CHKPT, that they hold its entry of that view durably. A client
 // accepts a reply on the same evidence, so the paper's argument applies: outside anarchy, one of these replicas is
 // correct and synchronous and reports the entry in the view change. An active replica that loses its disk ends the
-// view. It counts as a fault in the view change from which it is barred, and reports its recovered log in later ones.
+// view. It counts as a fault until it has recovered, and reports its recovered log in every later view change.
 //
 // Passive replicas do not count for t >= 2. One that loses its disk, even after it has signed, recovers while the view
-// continues, and may be barred from the next view. Its copy would then be missing although it is no longer faulty. For
-// t = 1, recovery needs the logs of all other replicas, so a single fault never causes that bar. A passive replica that
-// is not barred from the next view then syncs its log and replaces one overdue CONFIRM, if the cluster has readers.
+// continues. An earlier incarnation may already have sent the VIEW-CHANGE that counts for the next view. The copy would
+// then be missing although the replica is no longer faulty. For t = 1, recovery needs the logs of all other replicas,
+// so a single fault never bars it from the next view. A passive replica that is not barred from that view syncs its log
+// and replaces one overdue CONFIRM, if the cluster has readers.
 //
 // An active replica ends the view if a block is not final after client_timeout_max (longer under congestion). A passive
 // replica reports such a wait to the group, and an active replica then ends the view if it has lacked a certificate for
 // as long. So either all correct replicas sign, or a correct active replica has the certificate, or the view ends.
 // Releases up to 0.4 neither send nor act on this report.
 //
-// The Spin model testdata/finality.pml checks the safety of this rule for t <= 2, and refutes the weaker rules.
+// The Spin model testdata/finality.pml checks the safety of this rule for t <= 2, with false answers to a recovery.
+// It refutes the weaker rules, among them a barred replica that stays silent.
 //
 // # Liveness
 //
