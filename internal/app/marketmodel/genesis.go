@@ -215,6 +215,8 @@ func (j *Judge) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, 
 		j.err = fmt.Errorf("operation %d results in %v (%x); it should be %v (%x)", j.Version(), market.CodeOf(result), result, market.CodeOf(want), want)
 	} else if err := j.model.Compare(j.State); err != nil {
 		j.err = fmt.Errorf("after operation %d %w", j.Version(), err)
+	} else if j.Position() != j.model.appliedCount {
+		j.err = fmt.Errorf("after operation %d the position is %d; it should be %d", j.Version(), j.Position(), j.model.appliedCount)
 	}
 	if x, _, err := market.DecodeTx(op); j.err != nil && err == nil {
 		j.err = fmt.Errorf("%s: %w", x.Type, j.err)
