@@ -104,7 +104,7 @@ var strategies = []Strategy{
 		Doc: "as combined, with the marketplace behind up to three portals, which may crash or be Byzantine",
 	},
 	{
-		Name: sessionsStrategy, weight: 10, seedPeriod: 20, seedOffset: 33, faultKinds: []string{"crash", "isolate", "partition"},
+		Name: sessionsStrategy, weight: 10, seedPeriod: 40, seedOffset: 33, faultKinds: []string{"crash", "isolate", "partition"},
 		byzantineLevel: 1, failsLeaders: true, manyRequests: true, finishDraw: (*Space).drawSessions,
 		Doc: "devices enrol, sign requests and are revoked, behind a gateway that replays and forges, while leaders fail",
 	},
