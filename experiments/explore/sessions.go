@@ -109,6 +109,9 @@ func (sp *Space) drawSessions(f *faultDraw) {
 			})
 		}
 	}
+	if sp.entry.FaultModel == protocols.CrossFault && len(f.byzantine)+len(f.wiped) == 0 {
+		f.muteReplica() // XPaxos rarely rolls back otherwise
+	}
 	f.sortFaults()
 	if len(s.Adversaries) == 0 && f.oneIn(6) { // protocol-specific attacks assume a fixed membership
 		s.Membership = drawReconfigurations(s, sp.entry, 1, f.horizon, f.draw)
