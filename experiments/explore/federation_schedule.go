@@ -138,7 +138,7 @@ func (d *federationDraw) drawLedger(sites []int) scenario.FederatedLedger {
 	}
 	s := scenario.Default()
 	s.F = 1
-	if d.strategy != fedMembersStrategy && d.oneIn(12) {
+	if d.strategy != fedMembersStrategy && d.oneIn(16) {
 		s.F = 2
 	}
 	s.N, s.Clients, s.ClientHosts, s.Transport, s.Workload.App = sp.entry.Replicas(s.F), 2, 1, "stream", "market"
@@ -274,7 +274,7 @@ func (d *federationDraw) drawRestore() {
 }
 
 func (d *federationDraw) drawRelayerAttacks() {
-	if d.includesFeature(fedRelayersStrategy, 6) {
+	if d.includesFeature(fedRelayersStrategy, 12) {
 		d.addAction(hostile.Alter, d.drawSite())
 	}
 	for _, kind := range hostile.RelayerAttacks() {

@@ -25,7 +25,9 @@ type Validators struct {
 }
 
 // Digest returns the hash of the encoding.
-func (v Validators) Digest() Hash { return sha256.Sum256(v.append([]byte("BFTMKT/validators/v1"))) }
+func (v Validators) Digest() Hash {
+	return sha256.Sum256(v.append(append(make([]byte, 0, 512), "BFTMKT/validators/v1"...)))
+}
 
 // Identity returns the identity of a ledger with these validators.
 func (v Validators) Identity(chain uint32) Identity {

@@ -23,7 +23,7 @@ func (a *actor) sendArbitraryTx() {
 	signer, peer := oneOf(r, l.Admin, l.Admin, l.Admin, l.Spare), oneOf(r, l.attackerView.Peers()...).Remote
 	anyChain := oneOf(r, peer, peer, l.Chain, oneOf(r, a.check.all...).Chain, unusedChainID, 0)
 	var p market.Payload
-	switch r.IntN(7) {
+	switch r.IntN(8) {
 	case 0, 1:
 		p = a.drawSiteOpen(peer)
 	case 2:
@@ -35,6 +35,8 @@ func (a *actor) sendArbitraryTx() {
 			Peer: chain, To: oneOf(r, l.Admin.Account, l.Admin.Account, l.Spare.Account, oneOf(r, 0, ^uint64(0))),
 			Amount: oneOf(r, r.Uint64N(2), all/2, all-all/4, all-1, all, all+1),
 		}
+	case 5: // unacknowledged payments count towards this limit
+		p = &market.ParamSet{Key: market.OpenObjects, Value: 1 + r.Uint64N(4), EffectiveAt: l.finalState.Position() + 8}
 	default: // an administrator keeps its money, because it must be able to pay for a backing
 		signer = l.Spare
 		all := l.balance(&signer) - uint64(signer.Fee)

@@ -51,6 +51,7 @@ type Forger struct {
 	expected federation.Validators // the validators that this entry names
 	withheld map[protocols.NodeID]bool
 	fresh    federation.Operation // an authentic operation that is due, or nil
+	plain    bool                 // inventions are not mutated
 }
 
 // Attack returns an operation for the receiver, or nil if no attack is possible at present.
@@ -66,6 +67,7 @@ func (f *Forger) Attack() (op []byte) {
 	f.mutator.rand = f.Rand
 	f.capture()
 	f.drawKeys()
+	f.plain = f.oneIn(3)
 	if f.entry.Frozen || f.Byzantine && f.oneIn(4) {
 		op = f.forge()
 	} else {
@@ -123,8 +125,9 @@ func (f *Forger) isTruthful(o federation.Operation) bool {
 
 // capture obtains an authentic operation of the attacked stream, and one of any stream.
 func (f *Forger) capture() {
-	f.fresh = f.captureFrom(f.source, f.To, relay.Cursor{Epoch: f.entry.Epoch, Packets: f.entry.In.Count + f.Rand.Uint64N(4)/3 -
-		min(f.entry.In.Count, f.Rand.Uint64N(4)/2)})
+	taken := f.entry.In.Count
+	after := oneOf(f.Rand, taken, taken, taken, max(taken, 1)-1, taken/2, taken+1)
+	f.fresh = f.captureFrom(f.source, f.To, relay.Cursor{Epoch: f.entry.Epoch, Packets: after})
 	if s := pickRandom(f.Rand, f.All).Source(); s != nil {
 		at := relay.Cursor{Epoch: oneOf(f.Rand, uint64(len(s.Links)), f.Rand.Uint64N(uint64(len(s.Links))+1))}
 		f.captureFrom(s, oneOf(f.Rand, f.From, f.To, pickRandom(f.Rand, f.All)), at)
@@ -153,7 +156,10 @@ func (f *Forger) forge() []byte {
 	} else {
 		o = f.invent()
 		renewals = f.renewalsOf(o)
-		mutateAt = f.Rand.IntN(2 * (len(renewals) + 1)) // half of the inventions are not mutated
+		mutateAt = f.Rand.IntN(len(renewals) + 1)
+		if f.plain {
+			mutateAt = -1
+		}
 	}
 	for i, renew := range append(renewals, func() {}) {
 		for more := i == mutateAt; more; more = f.oneIn(4) {

@@ -86,10 +86,7 @@ func (m *mutator) mutateNumber(n uint64, bits int) uint64 {
 func (m *mutator) pickIndex(n int) int { return oneOf(m.rand, 0, n-1, m.rand.IntN(n), m.rand.IntN(n)) }
 
 func (m *mutator) mutateStruct(v reflect.Value) {
-	i := m.rand.IntN(v.NumField())
-	for !v.Field(i).CanSet() { // every struct of an operation has an exported field
-		i = m.rand.IntN(v.NumField())
-	}
+	i := m.pickField(v.Type())
 	field := v.Field(i)
 	if field.Kind() == reflect.Slice && i+1 < v.NumField() && m.rand.IntN(4) > 0 {
 		if next := v.Field(i + 1); next.CanSet() && next.Kind() == reflect.Slice && next.Len() == field.Len() {
@@ -98,6 +95,39 @@ func (m *mutator) mutateStruct(v reflect.Value) {
 		}
 	}
 	m.mutate(field)
+}
+
+// pickField returns the index of an exported field, of which the type must have one. In most draws, a field weighs
+// as much as all its nested fields, so that deep fields are not neglected.
+func (m *mutator) pickField(t reflect.Type) (picked int) {
+	flat, total := m.rand.IntN(4) > 0, 0
+	for i := range t.NumField() {
+		if field := t.Field(i); field.IsExported() {
+			weight := 1
+			if flat {
+				weight = countLeaves(field.Type)
+			}
+			if total += weight; m.rand.IntN(total) < weight {
+				picked = i
+			}
+		}
+	}
+	return picked
+}
+
+// countLeaves counts the fields in a type, at any depth. A list counts as one more than its element.
+func countLeaves(t reflect.Type) (count int) {
+	switch t.Kind() {
+	case reflect.Pointer:
+		count = countLeaves(t.Elem())
+	case reflect.Slice:
+		count = 1 + countLeaves(t.Elem())
+	case reflect.Struct:
+		for i := range t.NumField() {
+			count += countLeaves(t.Field(i).Type)
+		}
+	}
+	return max(count, 1)
 }
 
 // mutateList changes an element, or drops, duplicates, reorders or adds elements. If parallel is valid, it is a list
