@@ -28,3 +28,26 @@ func TestPayoutDrawsOnAllChainIDsOfARestoredHub(t *testing.T) {
 		require.EqualValues(t, initialFunds, federation.Unclaimed(hub.Federation(), other.Chain()))
 	}
 }
+
+func TestOpenRejectsInvalidTerms(t *testing.T) {
+	hub, site, _ := newFederation(t, 8)
+	late := newLedger(t, 4, 0, newModelledRing(4))
+	site.mustSubmit(admin, &market.PeerFreeze{Peer: hub.Chain()})
+	for name, c := range map[string]struct {
+		at     *ledger
+		change func(*market.SiteOpen)
+		want   market.Code
+	}{
+		"its own hub":        {late, func(o *market.SiteOpen) { o.Hub = o.Site }, market.ErrPeerTerms},
+		"other ledgers":      {late, func(o *market.SiteOpen) { o.Site = 9 }, market.ErrPeerTerms},
+		"no window":          {late, func(o *market.SiteOpen) { o.Window = 0 }, market.ErrPeerTerms},
+		"window too large":   {late, func(o *market.SiteOpen) { o.Window = federation.MaxWindow + 1 }, market.ErrPeerTerms},
+		"backing too small":  {late, func(o *market.SiteOpen) { o.Backing-- }, market.ErrPeerTerms},
+		"hub becomes a site": {hub, func(o *market.SiteOpen) { o.Hub, o.Site = o.Site, o.Hub }, market.ErrPeerExists},
+		"site becomes a hub": {site, func(o *market.SiteOpen) { o.Hub, o.Backing = site.Chain(), 0 }, market.ErrPeerExists},
+	} {
+		terms := siteOpenTx(hub, late, 8)
+		c.change(terms)
+		require.Equal(t, c.want, c.at.submit(admin, terms), name)
+	}
+}

@@ -93,3 +93,26 @@ func TestAuditReportsViolations(t *testing.T) {
 		}
 	}
 }
+
+func TestAuditWaitsForFreezesAndReconfigurations(t *testing.T) {
+	hub, site, _ := newFederation(t, 8)
+	auditor := newAuditor(hub, site)
+	unsettled := func() string {
+		require.Nil(t, auditor.Check())
+		return auditor.Unsettled(func(chain uint32) uint64 {
+			return map[uint32]*ledger{1: hub, 2: site}[chain].cluster.Epoch()
+		})
+	}
+	require.Empty(t, unsettled())
+	site.cluster.Reconfigure()
+	require.Contains(t, unsettled(), "still trusts the validators of epoch 0")
+	relayAll(site, hub)
+	require.Empty(t, unsettled())
+
+	hub.pay(site, 1)
+	site.pay(hub, 1) // the hub will never take this payment
+	hub.mustSubmit(admin, &market.PeerFreeze{Peer: site.Chain()})
+	require.Contains(t, unsettled(), "1 payments have not ended")
+	site.applyRelayed(hub.nextOperation(site, 1))
+	require.Empty(t, unsettled())
+}

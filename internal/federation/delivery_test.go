@@ -5,12 +5,14 @@ package federation_test
 import (
 	"bytes"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -114,6 +116,45 @@ func TestPeerCannotAcknowledgeUnsentPackets(t *testing.T) {
 	hub, a, _ := newFederation(t, 8)
 	hub.pay(a, 1)
 	require.Equal(t, market.ErrRelayProof, hub.applyRelayed(a.forge(hub, 2)))
+}
+
+func TestDeliveryOfKnownPacketsStillAcknowledges(t *testing.T) {
+	hub, a, _ := newFederation(t, 8)
+	a.pay(hub, 2)
+	require.Equal(t, market.OK, hub.applyRelayed(a.nextOperation(hub, 1)))
+	for _, after := range []uint64{0, 1} { // before and at the hub's position; the site's stream is longer
+		hub.pay(a, 1)
+		relayAll(hub, a)
+		d := decodeDelivery(t, a.nextOperation(hub, 1))
+		d.After, d.Packets = after, nil
+		require.Equal(t, market.OK, hub.applyRelayed(d.Encode()))
+		require.Zero(t, hub.account(user).Open)
+	}
+}
+
+func TestDecodeEnforcesLimits(t *testing.T) {
+	decodes := func(members int, f uint32, links int) bool {
+		u := federation.Update{Links: slices.Repeat([]epoch.Link{{Record: epoch.Record{Members: make([]epoch.Member, 1)}}}, links)}
+		u.Validators.Record = &epoch.Record{F: f, Members: make([]epoch.Member, members)}
+		_, err := federation.Decode(u.Encode())
+		return err == nil
+	}
+	require.True(t, decodes(federation.MaxValidators, federation.MaxValidators-1, federation.MaxLinks))
+	require.False(t, decodes(federation.MaxValidators+1, 1, 1))
+	require.False(t, decodes(4, 4, 1))
+	require.False(t, decodes(4, 1, federation.MaxLinks+1))
+
+	headerOnly := (&federation.Update{Header: federation.Header{Validators: newLedger(t, 1, 0, newModelledRing(1)).cluster.Validators()}}).Encode()
+	headerOnly[len("RELAY/v1")] = 3 // an unknown kind
+	_, err := federation.Decode(headerOnly[:len(headerOnly)-2])
+	require.ErrorIs(t, err, federation.ErrMalformed)
+}
+
+func TestReceiptsIgnoreOutcomesWithoutAPacket(t *testing.T) {
+	hub, ops := sampleOperations(t)
+	result := hub.Apply(ops[0], hub.verify)[2:]
+	require.Len(t, federation.Receipts(ops[0], append(result, byte(federation.Credited))), 2)
+	require.Empty(t, federation.Receipts(ops[2], result), "an UPDATE has no packets")
 }
 
 func FuzzApply(f *testing.F) {

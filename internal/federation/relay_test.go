@@ -209,3 +209,67 @@ func TestStandbyCarriesAWithheldUpdate(t *testing.T) {
 		require.EqualValues(t, 1, to.peerRow(from).Epoch, "reconfiguration at the hub: %t", atHub)
 	}
 }
+
+func TestRelayPollsOnlyWhileItHasWork(t *testing.T) {
+	const later = protocols.Time(time.Hour)
+	u := newUplink(t, 1)
+	require.Nil(t, relay.New(0).Poll(0, u.hub.source()), "a hub has no uplink")
+
+	r := relay.New(0)
+	require.NotNil(t, r.Poll(0, u.site.source()))
+	require.Nil(t, r.Poll(later, u.site.source()), "an exchange is in progress")
+	_, err := r.OnResponse(u.site.source(), &relay.Response{Op: []byte("junk")}, u.site.verify)
+	require.ErrorIs(t, err, federation.ErrMalformed)
+
+	u.site.mustSubmit(admin, &market.PeerFreeze{Peer: u.hub.Chain()})
+	u.run(10, nil)
+	require.Nil(t, u.relays[0].Poll(later, u.site.source()), "both sides are frozen")
+}
+
+// exchangeWithoutProgress runs one exchange at the given time, in which the hub reports no progress. It returns nil if no exchange
+// is due.
+func exchangeWithoutProgress(t *testing.T, r *relay.Relay, now protocols.Time, site *ledger) *relay.Request {
+	q := r.Poll(now, site.source())
+	if q != nil {
+		_, err := r.OnResponse(site.source(), new(relay.Response), site.verify)
+		require.NoError(t, err)
+		r.Finish(now, site.source(), nil)
+	}
+	return q
+}
+
+func TestRelayUploadsNewDataWithoutAPause(t *testing.T) {
+	for name, prepare := range map[string]func(hub, site *ledger){
+		"links":   func(_, site *ledger) { site.cluster.Reconfigure() },
+		"packets": func(hub, site *ledger) { site.pay(hub, federation.MaxPackets+1) },
+	} {
+		hub, site, _ := newFederation(t, federation.MaxWindow)
+		prepare(hub, site)
+		r := relay.New(0)
+		require.Empty(t, exchangeWithoutProgress(t, r, 0, site).Op, name)
+		require.NotEmpty(t, exchangeWithoutProgress(t, r, 0, site).Op, name)
+		require.NotNil(t, exchangeWithoutProgress(t, r, 0, site), "%s: more may follow", name)
+		require.Nil(t, exchangeWithoutProgress(t, r, 0, site), "%s: the hub has asked for the same data again", name)
+	}
+}
+
+func TestRelayShrinksDeliveriesAfterAFailure(t *testing.T) {
+	_, site, _ := newFederation(t, 8)
+	r, now := relay.New(0), protocols.Time(0)
+	for _, limit := range []uint16{512, 128, 32, 16, 16} {
+		exchangeWithoutProgress(t, r, now, site) // reconnects
+		now = now.Add(time.Minute)
+		require.Equal(t, limit, r.Poll(now, site.source()).Limit)
+		r.Finish(now, site.source(), errTimeout)
+		now = now.Add(time.Minute)
+	}
+}
+
+// The delay of acknowledgements counts from the last exchange that left none pending.
+func TestIdleRelayForcesNoAcknowledgements(t *testing.T) {
+	_, site, _ := newFederation(t, 8)
+	r := relay.New(0)
+	for i := range 10 {
+		require.False(t, exchangeWithoutProgress(t, r, protocols.Time(i)*protocols.Time(4*time.Second), site).Acks)
+	}
+}

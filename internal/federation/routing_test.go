@@ -164,3 +164,31 @@ func TestRestoredHubReopensItsSites(t *testing.T) {
 	relayUntilSettled(hub, a)
 	require.EqualValues(t, initialFunds+1, hub.account(user).Balance)
 }
+
+func TestPacketsUpToTheLimitAreAccepted(t *testing.T) {
+	hub, a, _ := newFederation(t, 8)
+	wholeBacking := federation.Packet{Kind: federation.Payment, From: 2, To: 1, Key: hub.key(user), Amount: initialFunds}
+	require.Equal(t, market.OK, hub.applyRelayed(a.forge(hub, 0, wholeBacking)))
+	require.False(t, hub.peerRow(a).Frozen)
+	wholeSupply := federation.Packet{Kind: federation.Payment, From: 1, To: 2, Key: a.key(user), Amount: market.MaxSupply - initialFunds}
+	require.Equal(t, market.OK, a.applyRelayed(hub.forge(a, 0, wholeSupply)))
+	require.False(t, a.peerRow(hub).Frozen)
+}
+
+func TestLedgerCannotPayItself(t *testing.T) {
+	hub, a, _ := newFederation(t, 8)
+	require.Equal(t, market.ErrPeerUnknown, a.submit(user, &market.RemoteTransfer{Chain: a.Chain(), Amount: 1}))
+	toItself := federation.Packet{Kind: federation.Payment, From: 2, To: 2, Key: a.key(user), Amount: 1}
+	require.Equal(t, market.OK, a.applyRelayed(hub.forge(a, 0, toItself)))
+	require.True(t, a.peerRow(hub).Frozen)
+	require.Empty(t, a.receipts)
+}
+
+// A portal verifies operations on a restored ledger before that ledger's first operation has frozen its former peers.
+func TestRestoredLedgerRejectsOperationsForItsFormerChainID(t *testing.T) {
+	old, a, _ := newFederation(t, 8)
+	a.pay(old, 1)
+	hub := old.restoreFromBackup(4)
+	_, err := federation.Verify(hub.Federation(), a.nextOperation(old, 1), hub.verify)
+	require.ErrorIs(t, err, federation.ErrUnknownPeer)
+}

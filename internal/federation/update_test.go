@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/federation/fedtest"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
@@ -31,13 +32,18 @@ func TestUpdateRejectsLengthsBeyondInt32(t *testing.T) {
 }
 
 func TestUpdateAllocatesNothingForMissingElements(t *testing.T) {
-	op := updateWithSettings(t, "\x90\xdc\x40\x00") // no settings, and 16,384 members
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	_, err := federation.Decode(op)
-	runtime.ReadMemStats(&after)
-	require.ErrorIs(t, err, federation.ErrMalformed)
-	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(256<<10), "for %d bytes", len(op))
+	noLinks := fedtest.NewCluster(newModelledRing(1)).Update(federation.Pair{}, 0).Encode()
+	for name, op := range map[string][]byte{
+		"16,384 members": updateWithSettings(t, "\x90\xdc\x40\x00"),
+		"65,535 links":   append(noLinks[:len(noLinks)-2], 0xff, 0xff),
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := federation.Decode(op)
+		runtime.ReadMemStats(&after)
+		require.ErrorIs(t, err, federation.ErrMalformed)
+		require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(256<<10), "%s in %d bytes", name, len(op))
+	}
 }
 
 func TestUpdateHasOneEncoding(t *testing.T) {

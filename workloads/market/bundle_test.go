@@ -158,14 +158,15 @@ func TestFailuresInAFullBundleUndoOnlyThemselves(t *testing.T) {
 	s := newKit(testWithRules{t, bundleRulesVersion}).s
 	var transactions, want [][]byte
 	for i := range bundle.MaxTransactions {
-		transfer := &Transfer{To: 123, Amount: 1}
-		if i%3 == 2 {
-			transfer.Amount = 2 * kitBalance
+		tx := k.prepare("alice", &Transfer{To: 123, Amount: 2 * kitBalance}).op()
+		if i%2 == 1 { // changes a table that the failing transfer does not touch
+			later := &ParamSet{Key: OpenObjects, Value: 1, EffectiveAt: uint64(1<<20 + i)}
+			tx = k.prepare("admin1", later, k.signer("admin2", RoleAdmin)).op()
 		}
-		tx := k.prepare("alice", transfer).op()
 		transactions, want = append(transactions, tx), append(want, k.s.Apply(tx, k.verify))
 	}
 	require.Equal(t, ErrFunds, CodeOf(want[bundle.MaxTransactions-2]))
+	require.Equal(t, OK, CodeOf(want[bundle.MaxTransactions-1]))
 	root := s.Root()
 	require.Equal(t, want, applyTogether(t, s, transactions, k.verify))
 	requireSameRows(t, k.s, s)

@@ -64,6 +64,7 @@ func TestDecodeEnforcesLimits(t *testing.T) {
 		{"nested", Encode([][]byte{sampleTransactions[0], Encode(sampleTransactions)}), false},
 		{"read", Encode([][]byte{sampleTransactions[0], []byte("BFTMKT/read/v1")}), false},
 		{"packed read", Encode([][]byte{sampleTransactions[0], packableRead(t)}), false},
+		{"another prefix", append([]byte("b"), Encode(sampleTransactions)[1:]...), false},
 		{"size too small", declaring("000000ff"), false},
 		{"size too large", declaring("00000101"), false},
 		{"size negative on 32 bits", declaring("ffffffff"), false},
@@ -77,6 +78,30 @@ func TestDecodeEnforcesLimits(t *testing.T) {
 	for n := range whole {
 		_, ok := Decode(whole[:n])
 		require.False(t, ok, "truncated to %d bytes", n)
+	}
+}
+
+func TestDecodeRejectsAWordThatIsNotInTheDictionary(t *testing.T) {
+	op := Encode(sampleTransactions)
+	op[len(op)-len(unhex(signature))-1] = 3 // the object of the last transaction; all sizes still add up
+	_, ok := Decode(op)
+	require.False(t, ok)
+}
+
+func TestEntriesAtTheirLimits(t *testing.T) {
+	require.True(t, CanContain(make([]byte, MaxBytes-1)))
+	require.False(t, CanContain(make([]byte, MaxBytes)), "no room is left for a second transaction")
+
+	tx := sampleTransactions[0]
+	shortest := payloadOffset + wordSize + signerSize
+	for size, packs := range map[int]bool{
+		shortest - 1: false, shortest: true, payloadOffset + 1<<16 - 1: true, payloadOffset + 1<<16: false,
+	} {
+		resized := make([]byte, size)
+		copy(resized, tx)
+		require.Equal(t, packs, CanPack(resized), "%d bytes", size)
+		got, ok := Decode(Encode([][]byte{resized, tx}))
+		require.True(t, ok && bytes.Equal(resized, got[0]), "%d bytes", size)
 	}
 }
 
@@ -94,7 +119,7 @@ func TestResults(t *testing.T) {
 	each, ok := Results(result, 2)
 	require.True(t, ok)
 	require.Equal(t, [][]byte{{0, 0, 9}, {0, 104}}, each)
-	for _, bad := range [][]byte{nil, {0, 101}, result[:len(result)-1], append(result, 0)} {
+	for _, bad := range [][]byte{nil, {0, 101}, {0, 0}, result[2:], result[:len(result)-1], append(result, 0)} {
 		_, ok := Results(bad, 2)
 		require.False(t, ok, "%x", bad)
 	}

@@ -30,6 +30,7 @@ const seedsPerJob = 50
 type job struct {
 	name, dir string
 	command   []string
+	onlyFor   string // if set, the job runs only the mutants with this ledgerPackage.protocol
 
 	baselineOnce   sync.Once // guards the results of the run without a mutant
 	reachedMutants []string
@@ -61,7 +62,7 @@ func evaluate(ctx context.Context, w io.Writer, o options, mutants []*mutant) ([
 	}
 	e.checkJobs = sync.OnceValues(e.buildCheckJobs)
 	for _, m := range mutants {
-		dir := cmp.Or(o.testPackage, m.dir)
+		dir := cmp.Or(o.testPackage, m.testDir())
 		e.testJobs[dir] = sync.OnceValues(func() ([]*job, error) { return e.buildTestJobs(dir) })
 	}
 	results := make([]result, len(mutants))
@@ -82,8 +83,9 @@ func evaluate(ctx context.Context, w io.Writer, o options, mutants []*mutant) ([
 // tryMutant runs the tests that reach a mutant. If the mutant survives them, tryMutant runs the fault schedules of
 // "edgebft check" that reach it.
 func (e *evaluator) tryMutant(id string, m *mutant) (result, error) {
-	r := result{mutant: m, ranOtherPackageTests: cmp.Or(e.testPackage, m.dir) != m.dir}
-	jobs, err := e.testJobs[cmp.Or(e.testPackage, m.dir)]()
+	dir := cmp.Or(e.testPackage, m.testDir())
+	r := result{mutant: m, ranOtherPackageTests: dir != m.testDir()}
+	jobs, err := e.testJobs[dir]()
 	if err == nil {
 		err = e.tryJobs(&r, id, jobs, len(jobs))
 	}
@@ -91,6 +93,7 @@ func (e *evaluator) tryMutant(id string, m *mutant) (result, error) {
 		return r, err
 	}
 	if jobs, err = e.checkJobs(); err == nil {
+		jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *job) bool { return j.onlyFor != ledgerPackages[m.dir].protocol })
 		err = e.tryJobs(&r, id, jobs, (e.scheduleCount+seedsPerJob-1)/seedsPerJob)
 	}
 	r.killedByCheck = r.killingJob != ""
@@ -189,7 +192,7 @@ func (e *evaluator) buildTestJobs(dir string) ([]*job, error) {
 }
 
 // buildCheckJobs builds edgebft, and returns jobs that run "edgebft check" on the first seeds of every protocol that
-// the simulator supports.
+// the simulator supports, and of federations.
 func (e *evaluator) buildCheckJobs() ([]*job, error) {
 	binary := filepath.Join(e.workDir, "edgebft")
 	if _, err := e.commandOutput("go", "build", "-ldflags=-s", "-overlay", e.overlayFile, "-o", binary, "./cmd/edgebft"); err != nil {
@@ -208,12 +211,17 @@ func (e *evaluator) buildCheckJobs() ([]*job, error) {
 	}
 	var jobs []*job
 	for first := 1; first <= e.scheduleCount; first += seedsPerJob {
+		add := func(protocol, onlyFor string) {
+			name := fmt.Sprintf("check --protocol %s --first-seed %d --seeds %d", protocol, first, seedsPerJob)
+			command := append([]string{binary}, strings.Fields(name+" --shrink 0 -q")...)
+			jobs = append(jobs, &job{name: name, dir: ".", command: command, onlyFor: onlyFor})
+		}
 		for _, p := range protocols {
 			if slices.Contains(p.Hosts, "sim") {
-				name := fmt.Sprintf("check --protocol %s --first-seed %d --seeds %d", p.Name, first, seedsPerJob)
-				jobs = append(jobs, &job{name: name, dir: ".", command: append([]string{binary}, strings.Fields(name+" --shrink 0 -q")...)})
+				add(p.Name, "")
 			}
 		}
+		add("federation", "federation")
 	}
 	return jobs, nil
 }

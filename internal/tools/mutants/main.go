@@ -28,12 +28,15 @@ import (
 	"syscall"
 )
 
-// defaultPackages are the packages to mutate by default: the protocols, the layers that they share, and the followers.
+// defaultPackages are the packages to mutate by default: the protocols, the layers that they share, the followers, and
+// the ledgerPackages.
 var defaultPackages = []string{
 	"./abstract/...", "./rbft", "./xpaxos", "./protocols/internal/...", "./protocols/aardvark", "./protocols/bullshark",
 	"./protocols/epoch", "./protocols/hotstuff", "./protocols/pbft", "./protocols/prime", "./protocols/raft",
 	"./protocols/smr", "./protocols/spinning", "./protocols/tendermint", "./protocols/kit/...", "./protocols/simplex",
 	"./internal/follow/...", "./internal/service/followhost", "./pag", "./pag/blocks", "./pag/roster",
+	"./internal/app/bundle", "./internal/app/device", "./internal/app/store", "./internal/federation",
+	"./internal/federation/relay",
 }
 
 type options struct {

@@ -83,9 +83,11 @@ func generate(root string, patterns []string) ([]*mutant, error) {
 		if p.Module == nil || !p.Module.Main {
 			return nil, fmt.Errorf("%s is not a package of this module", p.PkgPath)
 		}
-		f := finder{pkg: p, keyCounts: map[string]int{}}
+		ledger, isLedger := ledgerPackages[strings.TrimPrefix(p.PkgPath, p.Module.Path+"/")]
+		f := finder{pkg: p, keyCounts: map[string]int{}, taintsAllInputs: isLedger}
 		for _, file := range p.Syntax {
-			if ast.IsGenerated(file) || excludedFiles.MatchString(filepath.Base(p.Fset.File(file.Pos()).Name())) {
+			name := filepath.Base(p.Fset.File(file.Pos()).Name())
+			if ast.IsGenerated(file) || excludedFiles.MatchString(name) || ledger.excludes(name) {
 				continue
 			}
 			for _, d := range file.Decls {
@@ -122,9 +124,10 @@ func sample(all []*mutant, n int, seed uint64) []*mutant {
 
 // finder collects the mutants of one package.
 type finder struct {
-	pkg       *packages.Package
-	found     []*mutant
-	keyCounts map[string]int
+	pkg             *packages.Package
+	found           []*mutant
+	keyCounts       map[string]int
+	taintsAllInputs bool // see ledgerPackage
 
 	funcName      string                // the function being scanned
 	tainted       map[types.Object]bool // local variables whose values depend on a received message
@@ -141,7 +144,7 @@ func (f *finder) scanFunction(fn *ast.FuncDecl) {
 	}
 	handler := slices.ContainsFunc(inputs, func(p *ast.Field) bool { return isMessage(f.pkg.TypesInfo.TypeOf(p.Type)) })
 	for _, p := range inputs {
-		if t := f.pkg.TypesInfo.TypeOf(p.Type); isMessage(t) || handler && strings.HasSuffix(t.String(), ".NodeID") {
+		if t := f.pkg.TypesInfo.TypeOf(p.Type); f.taintsAllInputs || isMessage(t) || handler && strings.HasSuffix(t.String(), ".NodeID") {
 			for _, name := range p.Names {
 				f.taint(name)
 			}
