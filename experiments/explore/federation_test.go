@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -86,6 +87,11 @@ func TestFederationBugsAreFound(t *testing.T) {
 			Strategies: strategies[i : i+1], First: 1, Seeds: 100, Jobs: 1, Shrink: 5,
 		}
 		got, err := h.Run(t.Context())
+		// A replica's own invariants may stop a run before the audit sees the operation, but the audit must find the bug too.
+		for err == nil && got.Shows == observe.Application {
+			h.First, h.Seeds = got.Seed+1, h.Seeds-got.Schedules
+			got, err = h.Run(t.Context())
+		}
 		require.NoError(t, err)
 		require.Contains(t, []string{bug.Breaks, audit.Freeze}, got.Shows, bug.Name)
 		require.Contains(t, got.Replay, "--protocol "+bug.Name)
