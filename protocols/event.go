@@ -62,7 +62,8 @@ func (k EventKind) String() string {
 
 // Values of Event.Note for an EventProtocol from a replica that lost its disk. Until the replica has recovered, it
 // counts among the f faulty replicas. The replica emits NoteRecovered once, as soon as it votes in all instances again
-// and has stored the state durably.
+// and has stored the state durably. If that state is a log that the replica has not executed yet, Event.Index is the
+// log's last slot.
 const (
 	NoteLost      = "lost its disk"
 	NoteRecovered = "recovered from a lost disk"

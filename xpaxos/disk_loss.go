@@ -193,7 +193,7 @@ func (x *Replica) continueDiskRecovery(timedOut bool) {
 	}
 	// Check the quorum again, because suspectIfBarred may have changed the view.
 	if l.hasQuorum(x.cfg) && (!x.group.Has(x.env.Self()) || x.view >= l.firstSafeView) && x.mergeRecalls() &&
-		!l.awaitsRecalls(x.cfg, x.env.Now()) {
+		!l.awaitsRecalls(x.cfg, x.env.Now()) && !x.epoch.awaitsState() {
 		x.rejoin()
 	}
 }
@@ -319,7 +319,9 @@ func (x *Replica) joinViewChangeLate() {
 }
 
 // rejoinedSignal is a message that a replica posts to itself. It arrives once the recovery from disk loss is durable.
-type rejoinedSignal struct{}
+type rejoinedSignal struct {
+	unexecutedSlot uint64 // the last slot of the recovered commit log if it is not executed yet, and otherwise 0
+}
 
 // Tag implements protocols.Message.
 func (*rejoinedSignal) Tag() protocols.Tag { return 0 }
@@ -339,7 +341,13 @@ func (x *Replica) rejoin() {
 		x.startViewChange(m)
 	}
 	x.writeSummary(snapshot)
-	x.env.Post(x.env.Lane(), &rejoinedSignal{})
+	signal := new(rejoinedSignal)
+	for _, s := range x.log.slots {
+		if s.entry != nil && !s.executed {
+			signal.unexecutedSlot = s.seq
+		}
+	}
+	x.env.Post(x.env.Lane(), signal)
 	if x.phase == running {
 		x.emitView()
 	}

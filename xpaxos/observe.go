@@ -48,6 +48,8 @@ type executedLog struct {
 	// lostDisk is set from a disk loss until the replica is next active. Meanwhile it may lack requests that it helped
 	// to commit.
 	lostDisk bool
+	// starting is set from a restart until the replica's first event, which is when it has begun to replay its log.
+	starting bool
 }
 
 func (l *executedLog) at(index uint64) *executedRequest {
@@ -130,7 +132,7 @@ func (o *observer) Finish(protocols.Time) []protocols.Violation { return o.viola
 // Restarted resets the execution order of a restarted replica, which replays its log from the beginning.
 func (o *observer) Restarted(node protocols.NodeID) {
 	if node.IsReplica() && int(node) < len(o.replicas) {
-		o.replicas[node] = executedLog{}
+		o.replicas[node] = executedLog{starting: true}
 	}
 	if len(o.replicas) == 1 { // a single replica loses its unsynced commits, and may reuse their slots
 		o.slots, o.slotFIFO = make(map[uint64][]slotCommits), nil
@@ -160,6 +162,7 @@ func (o *observer) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 		return
 	}
 	l := &o.replicas[node]
+	l.starting = false
 	switch ev.Kind {
 	case protocols.EventViewChange:
 		o.highestViews[node] = max(o.highestViews[node], ev.View)
@@ -277,7 +280,7 @@ func (o *observer) onAccepted(at protocols.Time, client protocols.NodeID, ev *pr
 	key, index := protocols.RequestKey{Client: client, Timestamp: ev.Timestamp}, uint64(0)
 	for _, r := range o.groups.At(ev.View).Members {
 		l := &o.replicas[r]
-		if !o.isCorrect(r) || l.lostDisk || l.prunedCount > 0 && len(l.requests) == 0 {
+		if !o.isCorrect(r) || l.lostDisk || l.starting || l.prunedCount > 0 && len(l.requests) == 0 {
 			continue
 		}
 		found := uint64(0)

@@ -162,7 +162,8 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 		return
 	case *rejoinedSignal:
 		x.env.Emit(protocols.Event{
-			Kind: protocols.EventProtocol, View: x.view, Seq: x.log.stable.Seq, Note: protocols.NoteRecovered,
+			Kind: protocols.EventProtocol, View: x.view, Seq: x.log.stable.Seq, Index: m.unexecutedSlot,
+			Note: protocols.NoteRecovered,
 		})
 		return
 	case *protocols.Checked:

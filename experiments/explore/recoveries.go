@@ -51,7 +51,7 @@ func (o *recoveryChecker) Observe(at protocols.Time, node protocols.NodeID, ev *
 	case ev.Note == protocols.NoteRecovered:
 		if o.numRecoveries++; r.epoch < r.votedEpoch {
 			violate("in epoch %d, but has already voted in epoch %d", r.epoch, r.votedEpoch)
-		} else if r.finalIndex > 0 && !r.hasState {
+		} else if r.finalIndex > 0 && !r.hasState && ev.Index == 0 {
 			violate("without any state, but had executed %d requests", r.finalIndex)
 		}
 	}

@@ -75,8 +75,8 @@
 //   - The operator may name the initial leader of an epoch; the default is the initial leader of the previous epoch, if
 //     it remains a member.
 //   - A node that lost its disk may have voted in epochs that it no longer knows of. It therefore starts every epoch as
-//     a non-voting learner, until it has recovered in some epoch. A single recovery is enough: recovery needs a quorum
-//     of members that have not ended the epoch, so the disk was lost before the next epoch began.
+//     a non-voting learner, until it has recovered in an epoch that has not ended. A single such recovery is enough:
+//     it learns the state of a quorum, so the disk was lost before the next epoch began.
 //   - If a change raises f, that larger number of members may fail immediately. The change must retain enough members
 //     that a correct member with the state remains even then ([Stay]).
 //   - Replicas reject a change without giving the reason, because replies are part of the state and a later release may

@@ -299,16 +299,17 @@ func (x *Replica) filterEvent(ev *protocols.Event) bool {
 	x.isLearner = x.isLearner || ev.Kind == protocols.EventViewChange && ev.Note == protocols.NoteLearns
 	if ev.Kind == protocols.EventProtocol && ev.Note == protocols.NoteRecovered {
 		x.onRecovered()
+		return !x.diskLost
 	}
 	return true
 }
 
 // onRecovered clears diskLost once the inner replica has recovered from a disk loss.
 //
-// The node need not recover again in later epochs. Recovery succeeds only in an epoch that had not ended when the disk
-// was lost, so none of the lost votes can belong to a later epoch.
+// The node need not recover again in later epochs if the recovered state has not ended this one, because none of the
+// lost votes can then belong to a later epoch. Otherwise the node must recover in the next epoch too.
 func (x *Replica) onRecovered() {
-	if x.diskLost {
+	if x.diskLost && x.epochEnd == nil {
 		x.diskLost, x.recoveryUnlogged = false, true
 	}
 }
