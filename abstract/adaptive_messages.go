@@ -13,8 +13,6 @@ package abstract
 //msgp:limit arrays:65536 maps:0
 
 import (
-	"math/rand/v2"
-
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -90,9 +88,8 @@ func adaptiveMessageTypes() []protocols.MessageType {
 		},
 		{
 			Tag: tagStandBy, Name: "STAND-BY", Class: protocols.ClassOrder, Seal: protocols.SealMAC, Since: 3,
-			New:       func() protocols.WireMessage { return new(standBy) },
-			Round:     func(m protocols.WireMessage) protocols.Round { return protocols.Round{View: m.(*standBy).Instance} },
-			Mutations: []protocols.Mutation{{Name: "far", Apply: mutate(func(m *standBy, _ *rand.Rand) { m.Instance += 1 << 40 })}},
+			New:   func() protocols.WireMessage { return new(standBy) },
+			Round: func(m protocols.WireMessage) protocols.Round { return protocols.Round{View: m.(*standBy).Instance} },
 		},
 		{
 			Tag: tagReady, Name: "BACKUP-READY", Class: protocols.ClassOrder, Seal: protocols.SealNone, Since: 3,
@@ -103,17 +100,12 @@ func adaptiveMessageTypes() []protocols.MessageType {
 			Round: func(m protocols.WireMessage) protocols.Round {
 				return protocols.Round{View: m.(*ready).Instance, Seq: m.(*ready).Position}
 			},
-			Mutations: []protocols.Mutation{{Name: "far", Apply: mutate(func(m *ready, _ *rand.Rand) { m.Position += 1 << 40 })}},
 		},
 		{
 			Tag: tagSyncPoint, Name: "SYNC-POINT", Class: protocols.ClassBulk, Seal: protocols.SealMAC, Since: 3,
 			New: func() protocols.WireMessage { return new(syncPoint) },
 			Round: func(m protocols.WireMessage) protocols.Round {
 				return protocols.Round{View: m.(*syncPoint).Instance, Seq: m.(*syncPoint).Ordered}
-			},
-			Mutations: []protocols.Mutation{
-				{Name: "ordered+1", Apply: mutate(func(m *syncPoint, _ *rand.Rand) { m.Ordered++ })},
-				{Name: "shorter", Apply: mutate(func(m *syncPoint, _ *rand.Rand) { m.History.Entries = nil })},
 			},
 		},
 	}

@@ -31,7 +31,6 @@ package abstract
 
 import (
 	"encoding/binary"
-	"math/rand/v2"
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -400,14 +399,6 @@ func MessageTypes() []protocols.MessageType {
 				protocols.TraceRequest(&r.Request, t)
 				t.U64(uint64(len(r.Init)))
 			},
-			Mutations: []protocols.Mutation{
-				{Name: "instance+1", Apply: mutate(func(r *Req, _ *rand.Rand) { r.Instance++ })},
-				{Name: "timestamp+1", Apply: mutate(func(r *Req, _ *rand.Rand) { r.Request.Timestamp++ })},
-				{Name: "operation", Apply: mutate(func(r *Req, _ *rand.Rand) {
-					r.Request.Op = append(append([]byte(nil), r.Request.Op...), 1)
-				})},
-				{Name: "no-init", Apply: mutate(func(r *Req, _ *rand.Rand) { r.Init = nil })},
-			},
 		},
 		{
 			Tag: TagResp, Name: "RESP", Class: protocols.ClassClient, Seal: protocols.SealMAC,
@@ -423,11 +414,6 @@ func MessageTypes() []protocols.MessageType {
 				t.U64(r.Position)
 				t.Digest(r.History)
 				t.U64(uint64(len(r.Result)))
-			},
-			Mutations: []protocols.Mutation{
-				{Name: "result", Apply: mutate(func(r *Resp, _ *rand.Rand) { r.Result = append(append([]byte(nil), r.Result...), 1) })},
-				{Name: "history", Apply: mutate(func(r *Resp, _ *rand.Rand) { r.History[0] ^= 1 })},
-				{Name: "timestamp+1", Apply: mutate(func(r *Resp, _ *rand.Rand) { r.Timestamp++ })},
 			},
 		},
 		{
@@ -445,10 +431,6 @@ func MessageTypes() []protocols.MessageType {
 					t.U64(1)
 				}
 			},
-			Mutations: []protocols.Mutation{
-				{Name: "instance+1", Apply: mutate(func(p *Panic, _ *rand.Rand) { p.Instance++ })},
-				{Name: "no-init", Apply: mutate(func(p *Panic, _ *rand.Rand) { p.Init = nil })},
-			},
 		},
 		{
 			Tag: TagAbort, Name: "ABORT", Class: protocols.ClassClient, Seal: protocols.SealNone,
@@ -464,27 +446,6 @@ func MessageTypes() []protocols.MessageType {
 			// A correct replica signs only one ABORT per instance, because the history of a stopped instance never
 			// changes.
 			Once: func(m protocols.WireMessage) protocols.Round { return protocols.Round{View: m.(*Abort).Instance} },
-			Mutations: []protocols.Mutation{
-				{Name: "shorter", Apply: mutate(func(a *Abort, _ *rand.Rand) { a.History.Entries = a.History.Entries[:len(a.History.Entries)/2] })},
-				{Name: "other-entry", Apply: mutate(func(a *Abort, r *rand.Rand) {
-					a.History.Entries = append([]Entry(nil), a.History.Entries...)
-					if n := len(a.History.Entries); n > 0 {
-						a.History.Entries[r.IntN(n)].Timestamp++
-					}
-				})},
-				{Name: "longer", Apply: mutate(func(a *Abort, _ *rand.Rand) {
-					a.History.Entries = append(append([]Entry(nil), a.History.Entries...), Entry{
-						Client: protocols.FirstClient, Timestamp: 1 << 40,
-					})
-				})},
-				{Name: "other-body", Apply: mutate(func(a *Abort, r *rand.Rand) {
-					a.History.Entries = append([]Entry(nil), a.History.Entries...)
-					if n := len(a.History.Entries); n > 0 {
-						a.History.Entries[r.IntN(n)].Digest[0] ^= 1
-					}
-				})},
-				{Name: "reason", Apply: mutate(func(a *Abort, _ *rand.Rand) { a.Reason = LowLoad })},
-			},
 		},
 		{
 			Tag: TagCheckpoint, Name: "CHECKPOINT", Class: protocols.ClassOrder, Seal: protocols.SealMAC,
@@ -498,10 +459,6 @@ func MessageTypes() []protocols.MessageType {
 				t.U64(c.Instance)
 				traceMark(&c.Mark, t)
 				t.U64(c.Stable)
-			},
-			Mutations: []protocols.Mutation{
-				{Name: "state", Apply: mutate(func(c *Checkpoint, _ *rand.Rand) { c.Mark.State[0] ^= 1 })},
-				{Name: "stable", Apply: mutate(func(c *Checkpoint, _ *rand.Rand) { c.Stable = c.Mark.Position })},
 			},
 		},
 		{
@@ -517,14 +474,6 @@ func MessageTypes() []protocols.MessageType {
 					protocols.TraceRequest(&m.(*Fetched).Requests[i], t)
 				}
 			},
-			Mutations: []protocols.Mutation{{Name: "operation", Apply: mutate(func(f *Fetched, _ *rand.Rand) {
-				f.Requests = append([]protocols.Request(nil), f.Requests...)
-				for i := range f.Requests {
-					r := f.Requests[i].Clone()
-					r.Op = append(append([]byte(nil), r.Op...), 1)
-					f.Requests[i] = *r
-				}
-			})}},
 		},
 		{
 			Tag: TagWhere, Name: "WHERE", Class: protocols.ClassOrder, Seal: protocols.SealMAC,
@@ -540,17 +489,6 @@ func MessageTypes() []protocols.MessageType {
 				t.U64(m.(*Here).Instance)
 				t.U64(uint64(len(m.(*Here).Init)))
 			},
-			Mutations: []protocols.Mutation{
-				{Name: "instance+1", Apply: mutate(func(h *Here, _ *rand.Rand) { h.Instance++ })},
-				{Name: "far", Apply: mutate(func(h *Here, r *rand.Rand) { h.Instance += 1 + r.Uint64N(1<<40) })},
-				{Name: "no-init", Apply: mutate(func(h *Here, _ *rand.Rand) { h.Init = nil })},
-				{Name: "other-init", Apply: mutate(func(h *Here, r *rand.Rand) {
-					h.Init = append([]Abort(nil), h.Init...)
-					if n := len(h.Init); n > 0 {
-						h.Init[r.IntN(n)].Streak++
-					}
-				})},
-			},
 		},
 		recordType(TagExecuted, "executed record", func() protocols.WireMessage { return new(ExecutedRecord) }),
 		recordType(TagInit, "init record", func() protocols.WireMessage { return new(InitRecord) }),
@@ -560,19 +498,6 @@ func MessageTypes() []protocols.MessageType {
 		recordType(TagLost, "lost record", func() protocols.WireMessage { return new(LostRecord) }),
 		recordType(TagSummary, "summary record", func() protocols.WireMessage { return new(Summary) }),
 	}, adaptiveMessageTypes()...)
-}
-
-// mutate returns a mutation that applies f to a shallow copy of the message.
-func mutate[M any, P interface {
-	*M
-	protocols.WireMessage
-}](f func(P, *rand.Rand),
-) func(protocols.WireMessage, *rand.Rand) protocols.WireMessage {
-	return func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
-		c := *m.(P)
-		f(&c, r)
-		return P(&c)
-	}
 }
 
 func traceMark(m *Mark, t protocols.TraceHash) {

@@ -37,8 +37,17 @@ var (
 func newEnv(s *Sim, l *lane, ep int32, keys auth.Keys) *env {
 	return &env{
 		sim: s, lane: l, endpoint: ep, self: s.endpoints[ep].id, keys: keys,
-		auth: auth.New(keys, "", s.chargeCPU).Surcharging(s.chargeExtraCPU), incarnation: l.proc.incarnation,
+		auth: s.newAuth(keys, ""), incarnation: l.proc.incarnation,
 	}
+}
+
+// newAuth returns the Auth that a node's handlers use.
+func (s *Sim) newAuth(keys auth.Keys, path string) *auth.Auth {
+	a := auth.New(keys, path, s.chargeCPU).Surcharging(s.chargeExtraCPU)
+	if s.cfg.OnStep != nil {
+		a.Reporting(s.recordVerdict)
+	}
+	return a
 }
 
 func (e *env) Self() protocols.NodeID { return e.self }
@@ -191,7 +200,7 @@ func (e *env) Sub(label string) protocols.Env {
 	}
 	k := &env{
 		sim: e.sim, lane: e.lane, endpoint: e.endpoint, self: e.self, path: path, keys: e.keys,
-		auth: auth.New(e.keys, path, e.sim.chargeCPU).Surcharging(e.sim.chargeExtraCPU), incarnation: e.incarnation,
+		auth: e.sim.newAuth(e.keys, path), incarnation: e.incarnation,
 	}
 	if e.children == nil {
 		e.children = make(map[string]*env)

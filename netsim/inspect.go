@@ -18,6 +18,9 @@ type Transit struct {
 	Type             *protocols.MessageType
 	Message          protocols.WireMessage
 	Size             int // size of the encoded frame in bytes
+	// Verified and Rejected are set only for Config.OnStep. Verified reports that the host or the handler has verified a
+	// MAC or signature for this message, and Rejected that one of them was invalid.
+	Verified, Rejected bool
 }
 
 func (s *Sim) describeTransit(pl *payload, dst int32) Transit {
@@ -28,10 +31,17 @@ func (s *Sim) describeTransit(pl *payload, dst int32) Transit {
 	}
 }
 
+// recordVerdict records the result of a verification by the running handler.
+func (s *Sim) recordVerdict(valid bool) {
+	s.current.verified = true
+	s.current.rejected = s.current.rejected || !valid
+}
+
 func (s *Sim) reportStep(it *inboxItem, received bool) {
 	t := Transit{To: s.endpoints[it.endpoint].id}
 	if received {
 		t = s.describeTransit(s.slabs.payloads.get(it.ref), it.endpoint)
+		t.Verified, t.Rejected = s.current.verified, s.current.rejected
 	}
 	t.At = protocols.Time(s.current.start)
 	s.cfg.OnStep(t)

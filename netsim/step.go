@@ -30,6 +30,8 @@ type stepState struct {
 	start      int64
 	workPicos  int64  // CPU work charged so far, before the host's scale factor
 	outputHash uint64 // hash of the step's side effects, for the trace
+	// verified and rejected record whether the step has found a valid and an invalid authenticator.
+	verified, rejected bool
 }
 
 // output is a message or signature check that a step produces. A message is ready for its k-th recipient (counted from
@@ -132,6 +134,7 @@ func (s *Sim) step(l *lane, it *inboxItem, start int64, core int) {
 			From: pl.from, To: s.endpoints[it.endpoint].id, Path: pl.path, Type: pl.msgType, FromLane: 0,
 			Size: int(size),
 		}
+		c.verified, c.rejected = pl.msgType.Seal != protocols.SealNone || pl.msgType.Parts != nil, !v.All()
 		s.handler(l, it.endpoint).Receive(&s.scratch.envelope, pl.msg, v)
 	case itemLocal:
 		lo := s.slabs.localMessages.get(it.ref)

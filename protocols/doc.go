@@ -31,8 +31,8 @@
 //     simulator charges, and what digests and signatures cover. The directives
 //     are below.
 //  2. Describe each of them by a [MessageType]: traffic class, how it is sealed,
-//     which embedded parts admission checks, its round, its trace, and the
-//     mutations an adversary may try. Gather them in a [MessageTable].
+//     which embedded parts admission checks, its round and its trace.
+//     Gather them in a [MessageTable].
 //  3. Write the replica as a Node (one per lane) and the client as a [Client].
 //     A total-order protocol normally writes only an orderer and lets
 //     protocols/smr do the rest: client table, batching, execution with undo,

@@ -211,7 +211,8 @@ type MessageType struct {
 	Excludes []Tag
 	// Evidence declares what a message states, and which messages must precede it. nil declares nothing.
 	Evidence *Evidence
-	// Mutations lists plausible falsifications; may be empty.
+	// Mutations lists falsifications that change several fields together; usually empty. Adversaries change single
+	// fields without a declaration.
 	Mutations []Mutation
 	// Questions, if set, returns the expensive queries that a replica can derive from a sent or received message of this
 	// type, in the same order for each message. n is the number of replicas. The attack "questions" floods the other

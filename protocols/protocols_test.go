@@ -241,25 +241,3 @@ func TestGroup(t *testing.T) {
 	require.True(t, protocols.FirstClient.IsClient())
 	require.False(t, protocols.FirstAgent.IsClient())
 }
-
-// Mutations must not touch the message they were given: it is shared.
-func TestMutationsLeaveTheOriginalUnchanged(t *testing.T) {
-	for _, mt := range newTestTable().Types() {
-		for _, mut := range mt.Mutations {
-			r := &protocols.Request{Client: protocols.FirstClient, Timestamp: 5, Op: []byte("abc")}
-			p := &protocols.Reply{View: 1, Timestamp: 5, Result: []byte("abc")}
-			var m protocols.WireMessage = r
-			if mt.Tag == protocols.TagReply {
-				m = p
-			}
-			before, err := m.MarshalMsg(nil)
-			require.NoError(t, err)
-			changed, err := mut.Apply(m, nil).MarshalMsg(nil)
-			require.NoError(t, err)
-			after, err := m.MarshalMsg(nil)
-			require.NoError(t, err)
-			require.Equal(t, before, after, "%s %s", mt.Name, mut.Name)
-			require.NotEqual(t, before, changed, "%s %s", mt.Name, mut.Name)
-		}
-	}
-}

@@ -4,7 +4,6 @@ package protocols
 
 import (
 	"encoding/binary"
-	"math/rand/v2"
 )
 
 //go:generate go tool -modfile=../tools/go.mod msgp -file=request.go -o=request_gen.go -tests=false -io=false
@@ -163,11 +162,6 @@ func RequestType() MessageType {
 		},
 		Round: func(m WireMessage) Round { return Round{Seq: m.(*Request).Timestamp} },
 		Trace: func(m WireMessage, t TraceHash) { TraceRequest(m.(*Request), t) },
-		Mutations: []Mutation{
-			{Name: "timestamp+1", Apply: mutateRequest(func(r *Request) { r.Timestamp++ })},
-			{Name: "timestamp-1", Apply: mutateRequest(func(r *Request) { r.Timestamp-- })},
-			{Name: "operation", Apply: mutateRequest(func(r *Request) { r.Op = append(append([]byte(nil), r.Op...), 1) })},
-		},
 	}
 }
 
@@ -183,11 +177,6 @@ func ReplyType() MessageType {
 			t.U64(uint64(uint32(r.Client)))
 			t.U64(r.Timestamp)
 			t.U64(uint64(len(r.Result)))
-		},
-		Mutations: []Mutation{
-			{Name: "view+1", Apply: mutateReply(func(r *Reply) { r.View++ })},
-			{Name: "timestamp+1", Apply: mutateReply(func(r *Reply) { r.Timestamp++ })},
-			{Name: "result", Apply: mutateReply(func(r *Reply) { r.Result = append(append([]byte(nil), r.Result...), 1) })},
 		},
 	}
 }
@@ -206,20 +195,4 @@ func (r *Request) Clone() *Request {
 	c := *r
 	c.digest = Digest{}
 	return &c
-}
-
-func mutateRequest(f func(*Request)) func(WireMessage, *rand.Rand) WireMessage {
-	return func(m WireMessage, _ *rand.Rand) WireMessage {
-		c := m.(*Request).Clone()
-		f(c)
-		return c
-	}
-}
-
-func mutateReply(f func(*Reply)) func(WireMessage, *rand.Rand) WireMessage {
-	return func(m WireMessage, _ *rand.Rand) WireMessage {
-		c := *m.(*Reply)
-		f(&c)
-		return &c
-	}
 }

@@ -3,8 +3,6 @@
 package rbft
 
 import (
-	"math/rand/v2"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -96,14 +94,6 @@ func rbftMessageTypes() []protocols.MessageType {
 				return protocols.Round{Seq: m.(*Signed).Request.Timestamp}
 			},
 			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { protocols.TraceRequest(&m.(*Signed).Request, t) },
-			Mutations: []protocols.Mutation{
-				{Name: "operation", Apply: mutate(func(s *Signed, _ *rand.Rand) {
-					r := s.Request.Clone()
-					r.Op = append(append([]byte(nil), r.Op...), 1)
-					s.Request = *r
-				})},
-				{Name: "signature", Apply: mutate(func(s *Signed, _ *rand.Rand) { s.Request.Auth = flipBit(s.Request.Auth) })},
-			},
 		},
 		{
 			Tag: TagPropagate, Name: "PROPAGATE", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: fixedLane(lanePropagation),
@@ -131,43 +121,23 @@ func rbftMessageTypes() []protocols.MessageType {
 			},
 			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { requests(m.(*Propagate).Requests, t) },
 			Once:  noEquivocationCheck,
-			Mutations: []protocols.Mutation{
-				{Name: "signature", Apply: mutateEachRequest(func(r *protocols.Request) { r.Auth = flipBit(r.Auth) })},
-				{Name: "unsigned", Apply: mutateEachRequest(func(r *protocols.Request) { r.Signed = false })},
-				{Name: "client+1", Apply: mutateEachRequest(func(r *protocols.Request) { r.Client++ })},
-				{Name: "timestamp+1", Apply: mutateEachRequest(func(r *protocols.Request) { r.Timestamp++ })},
-				{Name: "identifier", Apply: mutateEachRequest(func(r *protocols.Request) { r.Ident = make([]byte, protocols.DigestSize) })},
-				{Name: "drop-last", Apply: mutate(func(p *Propagate, _ *rand.Rand) { p.Requests = p.Requests[:max(len(p.Requests)-1, 0)] })},
-				{Name: "twice", Apply: mutate(func(p *Propagate, _ *rand.Rand) { p.Requests = slices.Concat(p.Requests, p.Requests) })},
-				{Name: "operation", Apply: mutateEachRequest(func(r *protocols.Request) { r.Op = append(slices.Clone(r.Op), 1) })},
-			},
 		},
 		{
 			Tag: TagFetch, Name: "FETCH-REQUESTS", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: fixedLane(lanePropagation),
 			New:   func() protocols.WireMessage { return new(Fetch) },
 			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { t.U64(uint64(len(m.(*Fetch).Idents))) },
-			Mutations: []protocols.Mutation{
-				{Name: "digest", Apply: mutate(func(f *Fetch, _ *rand.Rand) { f.Idents = corruptDigests(f.Idents) })},
-			},
 		},
 		{
 			// The query and its response share PROPAGATE's traffic class, so they cannot overtake bodies in flight.
 			Tag: tagQuery, Name: "QUERY-REQUESTS", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: fixedLane(lanePropagation), Since: 2,
 			New:   func() protocols.WireMessage { return new(query) },
 			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { t.U64(uint64(len(m.(*query).Idents))) },
-			Mutations: []protocols.Mutation{
-				{Name: "digest", Apply: mutate(func(q *query, _ *rand.Rand) { q.Idents = corruptDigests(q.Idents) })},
-			},
 		},
 		{
 			Tag: TagHave, Name: "HAVE-REQUESTS", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: fixedLane(lanePropagation),
 			New:   func() protocols.WireMessage { return new(Have) },
 			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { t.U64(uint64(len(m.(*Have).Idents))) },
 			Once:  noEquivocationCheck,
-			Mutations: []protocols.Mutation{
-				{Name: "again", Apply: mutate(func(h *Have, _ *rand.Rand) { h.Again = !h.Again })},
-				{Name: "digest", Apply: mutate(func(h *Have, _ *rand.Rand) { h.Idents = corruptDigests(h.Idents) })},
-			},
 		},
 		{
 			Tag: tagAnnounce, Name: "ANNOUNCE", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: fixedLane(lanePropagation),
@@ -178,19 +148,11 @@ func rbftMessageTypes() []protocols.MessageType {
 			Questions: func(m protocols.WireMessage, _ int) []protocols.Question {
 				return []protocols.Question{{Message: &wantBodies{Keys: m.(*announce).Keys}}}
 			},
-			Mutations: []protocols.Mutation{
-				{Name: "digest", Apply: mutate(func(a *announce, _ *rand.Rand) { a.Digest[0] ^= 1 })},
-				{Name: "timestamp+1", Apply: mutate(func(a *announce, _ *rand.Rand) { a.Keys = shiftTimestamps(a.Keys, 1) })},
-				{Name: "size", Apply: mutate(func(a *announce, _ *rand.Rand) { a.MaxBytes = ^a.MaxBytes })},
-			},
 		},
 		{
 			Tag: tagWantBodies, Name: "WANT-BODIES", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: fixedLane(lanePropagation),
 			Since: edge.WireVersion,
 			New:   func() protocols.WireMessage { return new(wantBodies) },
-			Mutations: []protocols.Mutation{
-				{Name: "timestamp+1", Apply: mutate(func(w *wantBodies, _ *rand.Rand) { w.Keys = shiftTimestamps(w.Keys, 1) })},
-			},
 		},
 		{
 			Tag: TagInstanceChange, Name: "INSTANCE_CHANGE", Class: protocols.ClassOrder, Seal: protocols.SealMAC, Lane: fixedLane(laneMonitor),
@@ -198,11 +160,6 @@ func rbftMessageTypes() []protocols.MessageType {
 			Round: func(m protocols.WireMessage) protocols.Round { return protocols.Round{View: m.(*InstanceChange).CPI} },
 			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { t.U64(m.(*InstanceChange).CPI) },
 			Once:  noEquivocationCheck,
-			Mutations: []protocols.Mutation{
-				{Name: "cpi+1", Apply: mutate(func(c *InstanceChange, _ *rand.Rand) { c.CPI++ })},
-				{Name: "cpi far", Apply: mutate(func(c *InstanceChange, _ *rand.Rand) { c.CPI += 1 << 40 })},
-				{Name: "cpi end", Apply: mutate(func(c *InstanceChange, _ *rand.Rand) { c.CPI = ^uint64(0) })},
-			},
 		},
 		record(TagBodies, "bodies record", func() protocols.WireMessage { return new(BodiesRecord) }),
 		record(TagVote, "vote record", func() protocols.WireMessage { return new(VoteRecord) }),
@@ -215,48 +172,6 @@ func rbftMessageTypes() []protocols.MessageType {
 // noEquivocationCheck is a value for MessageType.Once that shows a message to observers without checking it for
 // equivocation.
 func noEquivocationCheck(protocols.WireMessage) protocols.Round { return protocols.Round{} }
-
-func flipBit(b []byte) []byte {
-	b = append([]byte(nil), b...)
-	if len(b) > 0 {
-		b[0] ^= 1
-	}
-	return b
-}
-
-// corruptDigests returns a copy of idents in which every digest is changed.
-func corruptDigests(idents []Ident) []Ident {
-	idents = slices.Clone(idents)
-	for i := range idents {
-		idents[i].Digest[0] ^= 1
-	}
-	return idents
-}
-
-// mutateEachRequest returns a mutation that applies change to each request of a PROPAGATE.
-func mutateEachRequest(change func(*protocols.Request)) func(protocols.WireMessage, *rand.Rand) protocols.WireMessage {
-	return mutate(func(p *Propagate, _ *rand.Rand) {
-		list := make([]protocols.Request, len(p.Requests))
-		for i := range list {
-			r := p.Requests[i].Clone()
-			change(r)
-			list[i] = *r
-		}
-		p.Requests = list
-	})
-}
-
-// mutate returns a mutation that applies change to a shallow copy of a message.
-func mutate[M any, P interface {
-	*M
-	protocols.WireMessage
-}](change func(P, *rand.Rand)) func(protocols.WireMessage, *rand.Rand) protocols.WireMessage {
-	return func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
-		c := *m.(P)
-		change(&c, r)
-		return P(&c)
-	}
-}
 
 // fetchesForProposal returns the FETCH-REQUESTS for the bodies of all requests in a PRE-PREPARE.
 func fetchesForProposal(m protocols.WireMessage, _ int) []protocols.Question {

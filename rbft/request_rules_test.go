@@ -197,3 +197,11 @@ func TestFullVerificationCacheEvictsItsOldestRequest(t *testing.T) {
 	require.Zero(t, x.verifiedDigests[idents[0].key()])
 	require.NotZero(t, x.verifiedDigests[idents[1].key()])
 }
+
+func flipBit(b []byte) []byte {
+	b = append([]byte(nil), b...)
+	if len(b) > 0 {
+		b[0] ^= 1
+	}
+	return b
+}

@@ -311,3 +311,25 @@ func (e *incarnationEnv) Compact(m protocols.WireMessage) {
 		e.Env.Compact(m)
 	}
 }
+
+// mutateRequests applies change to a copy of each request, because the originals may be shared.
+func (l *Lazy) mutateRequests(change func(*protocols.Request)) {
+	l.Batches = slices.Clone(l.Batches)
+	for i := range l.Batches {
+		list := make([]protocols.Request, len(l.Batches[i].Requests))
+		for j := range list {
+			r := l.Batches[i].Requests[j].Clone()
+			change(r)
+			list[j] = *r
+		}
+		l.Batches[i].Requests = list
+	}
+}
+
+func flipBits(b []byte) []byte {
+	b = append([]byte(nil), b...)
+	for i := range b {
+		b[i] ^= 0xff
+	}
+	return b
+}

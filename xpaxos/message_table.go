@@ -3,9 +3,6 @@
 package xpaxos
 
 import (
-	"math/rand/v2"
-	"slices"
-
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -105,10 +102,10 @@ func MessageTypes() []protocols.MessageType {
 	}
 	request := protocols.RequestType()
 	request.Name = "REPLICATE"
-	order := func(tag protocols.Tag, name string, mk func() wire, p parts, round func(wire) protocols.Round, tr func(wire, trace), mut ...protocols.Mutation) protocols.MessageType {
+	order := func(tag protocols.Tag, name string, mk func() wire, p parts, round func(wire) protocols.Round, tr func(wire, trace)) protocols.MessageType {
 		return protocols.MessageType{
 			Tag: tag, Name: name, Class: protocols.ClassOrder, Seal: protocols.SealNone, New: mk, Parts: p,
-			Round: round, Trace: tr, Mutations: mut,
+			Round: round, Trace: tr,
 		}
 	}
 	sealed := func(mt protocols.MessageType, s protocols.Seal) protocols.MessageType { mt.Seal = s; return mt }
@@ -133,7 +130,6 @@ func MessageTypes() []protocols.MessageType {
 			},
 			func(m wire) protocols.Round { return at(0, m.(*ReSend).Request.Timestamp, 0) },
 			func(m wire, t trace) { t.U64(m.(*ReSend).View); protocols.TraceRequest(&m.(*ReSend).Request, t) },
-			mutate("view+1", func(r *ReSend, _ *rand.Rand) { r.View++ }),
 		), protocols.ClassClient),
 		once(order(TagPrepare, "PREPARE", func() wire { return new(Prepare) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
@@ -152,10 +148,6 @@ func MessageTypes() []protocols.MessageType {
 					protocols.TraceRequest(&p.Requests[i], t)
 				}
 			},
-			mutate("view+1", func(p *Prepare, _ *rand.Rand) { p.View++ }),
-			mutate("sequence+1", func(p *Prepare, _ *rand.Rand) { p.Seq++ }),
-			mutate("drop request", func(p *Prepare, _ *rand.Rand) { p.Requests = p.Requests[:max(len(p.Requests)-1, 0)] }),
-			mutate("signature", func(p *Prepare, _ *rand.Rand) { p.Signature = flipBits(p.Signature) }),
 		)),
 		once(order(TagCommit, "COMMIT", func() wire { return new(Commit) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
@@ -171,10 +163,6 @@ func MessageTypes() []protocols.MessageType {
 				t.Digest(c.Digest)
 				t.Digest(c.Replies)
 			},
-			mutate("view+1", func(c *Commit, _ *rand.Rand) { c.View++ }),
-			mutate("sequence+1", func(c *Commit, _ *rand.Rand) { c.Seq++ }),
-			mutate("replies", func(c *Commit, _ *rand.Rand) { c.Replies[0] ^= 1 }),
-			mutate("signature", func(c *Commit, _ *rand.Rand) { c.Signature = flipBits(c.Signature) }),
 		)),
 		in(sealed(order(TagReply, "REPLY", func() wire { return new(Reply) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
@@ -199,9 +187,6 @@ func MessageTypes() []protocols.MessageType {
 				t.U64(r.Timestamp)
 				t.U64(uint64(len(r.Result)))
 			},
-			mutate("result", func(r *Reply, _ *rand.Rand) { r.Result = append(append([]byte(nil), r.Result...), 1) }),
-			mutate("timestamp+1", func(r *Reply, _ *rand.Rand) { r.Timestamp++ }),
-			mutate("view+1", func(r *Reply, _ *rand.Rand) { r.View++ }),
 		), protocols.SealMAC), protocols.ClassClient),
 		order(TagSigned, "signed REPLY", func() wire { return new(Signed) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
@@ -217,7 +202,6 @@ func MessageTypes() []protocols.MessageType {
 				t.U64(s.Timestamp)
 				t.Digest(s.Reply)
 			},
-			mutate("reply", func(s *Signed, _ *rand.Rand) { s.Reply[0] ^= 1 }),
 		),
 		in(order(TagSignedReply, "SIGNED-REPLY", func() wire { return new(SignedReply) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
@@ -239,7 +223,6 @@ func MessageTypes() []protocols.MessageType {
 				t.U64(s.Timestamp)
 				t.U64(uint64(len(s.Result)))
 			},
-			mutate("result", func(s *SignedReply, _ *rand.Rand) { s.Result = append(append([]byte(nil), s.Result...), 1) }),
 		), protocols.ClassClient),
 		order(TagSuspect, "SUSPECT", func() wire { return new(Suspect) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
@@ -248,7 +231,6 @@ func MessageTypes() []protocols.MessageType {
 			},
 			func(m wire) protocols.Round { return at(m.(*Suspect).View, 0, phaseSuspect) },
 			func(m wire, t trace) { t.U64(m.(*Suspect).View); t.U64(uint64(uint32(m.(*Suspect).Replica))) },
-			mutate("view+1", func(s *Suspect, _ *rand.Rand) { s.View++ }),
 		),
 		once(order(TagViewChange, "VIEW-CHANGE", func() wire { return new(ViewChange) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
@@ -261,9 +243,6 @@ func MessageTypes() []protocols.MessageType {
 			},
 			func(m wire) protocols.Round { return at(m.(*ViewChange).View, 0, phaseViewChange) },
 			func(m wire, t trace) { traceViewChange(m.(*ViewChange), t) },
-			mutate("view+1", func(v *ViewChange, _ *rand.Rand) { v.View++ }),
-			mutate("signature", func(v *ViewChange, _ *rand.Rand) { v.Signature = flipBits(v.Signature) }),
-			mutate("empty log", func(v *ViewChange, _ *rand.Rand) { v.Log, v.Prepares, v.Batches = nil, nil, nil }),
 		)),
 		once(order(TagVCFinal, "VC-FINAL", func() wire { return new(VCFinal) },
 			// Most nested VIEW-CHANGEs have already been verified; onVCFinal verifies the others.
@@ -279,7 +258,6 @@ func MessageTypes() []protocols.MessageType {
 					traceViewChange(&f.Set[i], t)
 				}
 			},
-			mutate("drop one", func(f *VCFinal, _ *rand.Rand) { f.Set = f.Set[:max(len(f.Set)-1, 0)] }),
 		)),
 		once(sealed(order(TagNewView, "NEW-VIEW", func() wire { return new(NewView) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
@@ -301,13 +279,6 @@ func MessageTypes() []protocols.MessageType {
 					t.Digest(v.Chosen[i].Digest)
 				}
 			},
-			mutate("drop last", func(v *NewView, _ *rand.Rand) { v.Chosen = v.Chosen[:max(len(v.Chosen)-1, 0)] }),
-			mutate("base+1", func(v *NewView, _ *rand.Rand) { v.Base++ }),
-			mutate("empty batch", func(v *NewView, r *rand.Rand) {
-				if v.Chosen = slices.Clone(v.Chosen); len(v.Chosen) > 0 {
-					v.Chosen[r.IntN(len(v.Chosen))].Digest = protocols.Digest{}
-				}
-			}),
 		), protocols.SealSignature)),
 		once(order(TagConfirm, "VC-CONFIRM", func() wire { return new(Confirm) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
@@ -315,7 +286,6 @@ func MessageTypes() []protocols.MessageType {
 			},
 			func(m wire) protocols.Round { return at(m.(*Confirm).View, 0, phaseConfirm) },
 			func(m wire, t trace) { t.U64(m.(*Confirm).View); t.Digest(m.(*Confirm).Digest) },
-			mutate("digest", func(c *Confirm, _ *rand.Rand) { c.Digest[0] ^= 1 }),
 		)),
 		// onAccusation verifies the evidence, and only if the accusation is new.
 		order(TagAccusation, "STATE-LOSS, FORK-I, FORK-II", func() wire { return new(Accusation) }, nil,
@@ -327,7 +297,6 @@ func MessageTypes() []protocols.MessageType {
 				t.U64(a.Seq)
 				t.U64(uint64(uint32(a.Accused)))
 			},
-			mutate("another", func(a *Accusation, r *rand.Rand) { a.Accused = protocols.NodeID(r.IntN(3)) }),
 		),
 		order(TagForkQuery, "FORK-II-QUERY", func() wire { return new(ForkQuery) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
@@ -338,7 +307,6 @@ func MessageTypes() []protocols.MessageType {
 		once(sealed(order(TagPreCheck, "PRECHK", func() wire { return new(PreCheck) }, nil,
 			func(m wire) protocols.Round { p := m.(*PreCheck); return at(p.View, p.Seq, phaseCheckpoint) },
 			func(m wire, t trace) { p := m.(*PreCheck); t.U64(p.View); t.U64(p.Seq); t.Digest(p.Digest) },
-			mutate("state", func(p *PreCheck, _ *rand.Rand) { p.Digest[0] ^= 1 }),
 		), protocols.SealMAC)),
 		once(order(TagCheckpoint, "CHKPT", func() wire { return new(Checkpoint) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
@@ -348,7 +316,6 @@ func MessageTypes() []protocols.MessageType {
 			},
 			func(m wire) protocols.Round { c := m.(*Checkpoint); return at(c.View, c.Seq, phaseCheckpoint) },
 			func(m wire, t trace) { c := m.(*Checkpoint); t.U64(c.View); t.U64(c.Seq); t.Digest(c.Digest) },
-			mutate("state", func(c *Checkpoint, _ *rand.Rand) { c.Digest[0] ^= 1 }),
 		)),
 		order(TagLazyCheckpoint, "LAZYCHK", func() wire { return new(LazyCheckpoint) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
@@ -359,10 +326,6 @@ func MessageTypes() []protocols.MessageType {
 				return at(p.View, p.Seq, phaseCheckpoint)
 			},
 			func(m wire, t trace) { traceProof(&m.(*LazyCheckpoint).Proof, t) },
-			mutate("one less", func(l *LazyCheckpoint, _ *rand.Rand) {
-				n := max(min(len(l.Proof.Signers), len(l.Proof.Signatures))-1, 0)
-				l.Proof.Signers, l.Proof.Signatures = l.Proof.Signers[:n], l.Proof.Signatures[:n]
-			}),
 		),
 		in(order(TagLazy, "lazy replication", func() wire { return new(Lazy) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
@@ -383,10 +346,6 @@ func MessageTypes() []protocols.MessageType {
 					traceEntry(&m.(*Lazy).Entries[i], t)
 				}
 			},
-			mutate("unsigned", func(l *Lazy, _ *rand.Rand) { l.mutateRequests(func(r *protocols.Request) { r.Signed = false }) }),
-			mutate("signature", func(l *Lazy, _ *rand.Rand) {
-				l.mutateRequests(func(r *protocols.Request) { r.Auth = append([]byte{1}, r.Auth...)[:len(r.Auth)] })
-			}),
 		), protocols.ClassGossip),
 		sealed(order(TagStatus, "STATUS", func() wire { return new(Status) }, nil,
 			func(m wire) protocols.Round { s := m.(*Status); return at(s.View, s.Committed, phaseRepair) },
@@ -399,8 +358,6 @@ func MessageTypes() []protocols.MessageType {
 				t.U64(uint64(len(s.Changes)))
 				t.U64(uint64(len(s.Finals)))
 			},
-			mutate("view+1", func(s *Status, _ *rand.Rand) { s.View++ }),
-			mutate("committed 0", func(s *Status, _ *rand.Rand) { s.Committed, s.Stable = 0, 0 }),
 		), protocols.SealMAC),
 		order(TagChain, "SUSPECT chain", func() wire { return new(Chain) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
@@ -424,8 +381,6 @@ func MessageTypes() []protocols.MessageType {
 			},
 			func(m wire) protocols.Round { return at(m.(*Recall).Change.View, 0, phaseRepair) },
 			func(m wire, t trace) { traceViewChange(&m.(*Recall).Change, t) },
-			mutate("view+1", func(r *Recall, _ *rand.Rand) { r.Change.View++ }),
-			mutate("empty log", func(r *Recall, _ *rand.Rand) { r.Change.Log = nil }),
 		), protocols.SealMAC), protocols.ClassBulk),
 		in(sealed(order(TagFetch, "FETCH", func() wire { return new(Fetch) }, nil, nil,
 			func(m wire, t trace) {
@@ -462,27 +417,6 @@ func Messages() *protocols.MessageTable {
 	return protocols.NewMessageTable(types, replyMACTypes(), smr.NotaryMessageTypes())
 }
 
-// mutate returns a Mutation that applies change to a shallow copy of the message.
-func mutate[M any, P interface {
-	*M
-	protocols.WireMessage
-}](name string, change func(P, *rand.Rand)) protocols.Mutation {
-	return protocols.Mutation{Name: name, Apply: func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
-		c := *m.(P)
-		p := P(&c)
-		change(p, r)
-		return p
-	}}
-}
-
-func flipBits(b []byte) []byte {
-	b = append([]byte(nil), b...)
-	for i := range b {
-		b[i] ^= 0xff
-	}
-	return b
-}
-
 func traceProof(p *Proof, t protocols.TraceHash) {
 	t.U64(p.View)
 	t.U64(p.Seq)
@@ -505,19 +439,5 @@ func traceViewChange(m *ViewChange, t protocols.TraceHash) {
 	for i := range m.Prepares {
 		t.U64(m.Prepares[i].Seq)
 		t.Digest(m.Prepares[i].Digest)
-	}
-}
-
-// mutateRequests applies change to a copy of each request, because the originals may be shared.
-func (l *Lazy) mutateRequests(change func(*protocols.Request)) {
-	l.Batches = slices.Clone(l.Batches)
-	for i := range l.Batches {
-		list := make([]protocols.Request, len(l.Batches[i].Requests))
-		for j := range list {
-			r := l.Batches[i].Requests[j].Clone()
-			change(r)
-			list[j] = *r
-		}
-		l.Batches[i].Requests = list
 	}
 }

@@ -121,8 +121,8 @@ func (o *options) packIfEnabled(m protocols.WireMessage) protocols.WireMessage {
 // withPackedTypes appends the types of the packed messages.
 func withPackedTypes(types []protocols.MessageType) []protocols.MessageType {
 	return append(types,
-		edge.Variant(types, func() protocols.WireMessage { return new(packedVCFinal) }, packVCFinal),
-		edge.Variant(types, func() protocols.WireMessage { return new(packedPrepare) }, pack),
-		edge.Variant(types, func() protocols.WireMessage { return new(packedLazy) }, pack),
-		edge.Variant(types, func() protocols.WireMessage { return new(packedReply) }, pack))
+		edge.Variant(types, func() protocols.WireMessage { return new(packedVCFinal) }),
+		edge.Variant(types, func() protocols.WireMessage { return new(packedPrepare) }),
+		edge.Variant(types, func() protocols.WireMessage { return new(packedLazy) }),
+		edge.Variant(types, func() protocols.WireMessage { return new(packedReply) }))
 }

@@ -3,8 +3,6 @@
 package xpaxos
 
 import (
-	"math/rand/v2"
-
 	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -67,15 +65,11 @@ func replyMACTypes() []protocols.MessageType {
 		Round: func(m wire) protocols.Round {
 			return protocols.Round{View: m.(*replyMACs).View, Seq: m.(*replyMACs).Seq, Phase: phaseCommit}
 		},
-		Mutations: []protocols.Mutation{mutate("MACs", func(m *replyMACs, _ *rand.Rand) { m.MACs = flipBits(m.MACs) })},
 	}, {
 		Tag: tagMACReply, Name: "MAC-REPLY", Class: protocols.ClassClient, Seal: protocols.SealMAC, Since: edge.WireVersion,
 		New: func() wire { return new(macReply) },
 		Round: func(m wire) protocols.Round {
 			return protocols.Round{View: m.(*macReply).View, Seq: m.(*macReply).Timestamp, Phase: 9}
-		},
-		Mutations: []protocols.Mutation{
-			mutate("result", func(m *macReply, _ *rand.Rand) { m.Result = flipBits(m.Result) }),
 		},
 	}}
 }

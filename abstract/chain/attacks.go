@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/adversary"
 )
 
-// attacks returns the attacks on Chain. Unlike mutations of CHAIN, they keep the attacker's own MACs valid.
+// attacks returns the attacks on Chain. They keep the attacker's own MACs valid.
 func attacks() []protocols.Attack {
 	table := func() *protocols.MessageTable { return protocols.NewMessageTable(messages()) }
 	return []protocols.Attack{

@@ -13,7 +13,6 @@ package chain
 
 import (
 	"encoding/binary"
-	"math/rand/v2"
 
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/protocols"
@@ -136,25 +135,6 @@ func messages() []protocols.MessageType {
 				}
 				t.U64(uint64(len(c.Init))<<32 | uint64(len(c.MACs)))
 			},
-			Mutations: []protocols.Mutation{
-				{Name: "position+1", Apply: mutate(func(c *Chain, _ *rand.Rand) { c.Position++ })},
-				{Name: "operation", Apply: mutate(func(c *Chain, r *rand.Rand) {
-					c.Items = append([]Item(nil), c.Items...)
-					if n := len(c.Items); n > 0 {
-						item := &c.Items[r.IntN(n)]
-						q := item.Request.Request.Clone()
-						q.Op = append(append([]byte(nil), q.Op...), 1)
-						item.Request.Request = *q
-					}
-				})},
-				{Name: "drop-last", Apply: mutate(func(c *Chain, _ *rand.Rand) { c.Items = c.Items[:max(len(c.Items)-1, 0)] })},
-				{Name: "mac", Apply: mutate(func(c *Chain, r *rand.Rand) {
-					c.MACs = append([]byte(nil), c.MACs...)
-					if len(c.MACs) > 0 {
-						c.MACs[r.IntN(len(c.MACs))] ^= 1
-					}
-				})},
-			},
 		},
 		{
 			Tag: TagResp, Name: "CHAIN-RESP", Class: protocols.ClassClient, Seal: protocols.SealNone,
@@ -171,20 +151,7 @@ func messages() []protocols.MessageType {
 				t.Digest(r.History)
 				t.U64(uint64(len(r.Result)))
 			},
-			Mutations: []protocols.Mutation{{Name: "result", Apply: func(m protocols.WireMessage, _ *rand.Rand) protocols.WireMessage {
-				c := *m.(*Resp)
-				c.Result = append(append([]byte(nil), c.Result...), 1)
-				return &c
-			}}},
 		},
 	}
 	return append(types, packedType(types), shortRespType())
-}
-
-func mutate(f func(*Chain, *rand.Rand)) func(protocols.WireMessage, *rand.Rand) protocols.WireMessage {
-	return func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
-		c := *m.(*Chain)
-		f(&c, r)
-		return &c
-	}
 }

@@ -11,8 +11,6 @@ package chain
 //msgp:replace protocols.Digest with:[32]byte
 
 import (
-	"math/rand/v2"
-
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
@@ -89,8 +87,7 @@ func (m *packedChain) Unpack() protocols.WireMessage { return unpack(m) }
 
 // packedType returns the message type of the packed CHAIN. types[0] must be CHAIN's message type.
 func packedType(types []protocols.MessageType) protocols.MessageType {
-	t := edge.Variant(types, func() protocols.WireMessage { return new(packedChain) },
-		func(m protocols.WireMessage) edge.Packed { return pack(m.(*Chain)) })
+	t := edge.Variant(types, func() protocols.WireMessage { return new(packedChain) })
 	t.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 		c := unpack(m)
 		dst = types[0].Parts(dst, h, e, c)
@@ -124,10 +121,5 @@ func shortRespType() protocols.MessageType {
 			t.U64(m.(*shortResp).Position)
 			t.U64(uint64(len(m.(*shortResp).Result)))
 		},
-		Mutations: []protocols.Mutation{{Name: "result", Apply: func(m protocols.WireMessage, _ *rand.Rand) protocols.WireMessage {
-			c := *m.(*shortResp)
-			c.Result = append(append([]byte(nil), c.Result...), 1)
-			return &c
-		}}},
 	}
 }

@@ -10,8 +10,6 @@ package raliph
 //msgp:limit arrays:65536 maps:0
 
 import (
-	"math/rand/v2"
-
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -47,13 +45,6 @@ func (*Panic) Tag() protocols.Tag { return TagPanic }
 
 func messages() []protocols.MessageType {
 	type wire = protocols.WireMessage
-	mutation := func(name string, change func(*Feedback)) protocols.Mutation {
-		return protocols.Mutation{Name: name, Apply: func(m wire, _ *rand.Rand) wire {
-			c := *m.(*Feedback)
-			change(&c)
-			return &c
-		}}
-	}
 	return []protocols.MessageType{
 		{
 			Tag: TagFeedback, Name: "FEEDBACK", Class: protocols.ClassClient, Seal: protocols.SealMAC,
@@ -69,11 +60,6 @@ func messages() []protocols.MessageType {
 					t.U64(f.Waited)
 				}
 			},
-			Mutations: []protocols.Mutation{
-				mutation("timestamp+5", func(f *Feedback) { f.Timestamp += feedbackInterval }),
-				mutation("answered", func(f *Feedback) { f.Answered = !f.Answered }),
-				mutation("waited for ever", func(f *Feedback) { f.Waited = ^uint64(0) }),
-			},
 		},
 		{
 			Tag: TagPanic, Name: "REPLICA-PANIC", Class: protocols.ClassOrder, Seal: protocols.SealMAC,
@@ -84,9 +70,6 @@ func messages() []protocols.MessageType {
 				if m.(*Panic).Trial {
 					t.U64(1)
 				}
-			},
-			Mutations: []protocols.Mutation{
-				{Name: "instance+1", Apply: func(m wire, _ *rand.Rand) wire { return &Panic{Instance: m.(*Panic).Instance + 1} }},
 			},
 		},
 	}

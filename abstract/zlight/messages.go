@@ -10,8 +10,6 @@ package zlight
 //msgp:replace protocols.Digest with:[32]byte
 
 import (
-	"math/rand/v2"
-
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -77,21 +75,5 @@ func messages() []protocols.MessageType {
 			}
 			return protocols.Round{View: o.Instance, Seq: o.Position + 1}
 		},
-		Mutations: []protocols.Mutation{
-			{Name: "position+1", Apply: mutate(func(o *Order, _ *rand.Rand) { o.Position++ })},
-			{Name: "other-order", Apply: mutate(func(o *Order, r *rand.Rand) {
-				o.Requests = append([]abstract.Req(nil), o.Requests...)
-				r.Shuffle(len(o.Requests), func(i, j int) { o.Requests[i], o.Requests[j] = o.Requests[j], o.Requests[i] })
-			})},
-			{Name: "drop-last", Apply: mutate(func(o *Order, _ *rand.Rand) { o.Requests = o.Requests[:max(len(o.Requests)-1, 0)] })},
-		},
 	}}
-}
-
-func mutate(f func(*Order, *rand.Rand)) func(protocols.WireMessage, *rand.Rand) protocols.WireMessage {
-	return func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
-		c := *m.(*Order)
-		f(&c, r)
-		return &c
-	}
 }

@@ -125,33 +125,6 @@ func (p *Parts) Begin(s *scenario.Scenario, o Options) (*Assembly, error) {
 	return a, nil
 }
 
-// diskLossesAreSequential reports whether the scenario has disk losses, and each happens only after the replica with
-// the previous loss has recovered.
-func diskLossesAreSequential(s *scenario.Scenario) bool {
-	var wiped []scenario.Node
-	single := *s
-	for i, f := range s.Faults {
-		if single.Faults = s.Faults[i : i+1]; len(single.Forgetful()) == 0 {
-			continue
-		}
-		if f.Disk != "wipe" || len(f.Nodes) != 1 {
-			return false
-		}
-		if n := len(wiped); n > 0 && (f.On == nil || f.On.Note != protocols.NoteRecovered || f.On.Node != wiped[n-1]) {
-			return false
-		}
-		wiped = append(wiped, f.Nodes[0])
-	}
-	return len(wiped) > 0
-}
-
-// diskLossesAreDetected reports whether a replica notices each of its disk losses, so that it recovers from them.
-func diskLossesAreDetected(s *scenario.Scenario) bool {
-	undetected := *s
-	undetected.Faults = slices.DeleteFunc(slices.Clone(s.Faults), func(f scenario.Fault) bool { return f.Disk == "wipe" })
-	return len(undetected.Forgetful()) == 0
-}
-
 // kernelConfig translates the scenario's network keys into a simulator configuration.
 func (a *Assembly) kernelConfig() netsim.Config {
 	s := a.Scenario
@@ -302,6 +275,9 @@ type Crew struct {
 	Ordered func(client protocols.NodeID, op []byte)
 	// Agent, if set, wraps the client through which a gossip agent submits operations.
 	Agent func(inner protocols.Client, id protocols.NodeID) protocols.Client
+	// OnMutant, if set, is called with each message that an adversary has mutated and authenticated anew, and with the
+	// name of the changed field.
+	OnMutant func(mutant protocols.WireMessage, field string)
 }
 
 // Load drives one client process.
@@ -329,6 +305,7 @@ func (a *Assembly) Build(c Crew) error {
 			k.Observers = append(k.Observers, o)
 		}
 	}
+	a.shareKeys(c.OnMutant)
 	k.Leader = func() []protocols.NodeID { return a.faultPlan.Machine(c.Primary()) }
 	var err error
 	if a.Sim, err = netsim.New(k); err != nil {

@@ -22,10 +22,14 @@ func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int
 		case 2:
 			count = maxCount
 		}
+		// Leave room for a disk loss. In an XFT protocol, any other fault needs that room too.
+		if st.chainsFaults && (maxCount > 1 && !d.oneIn(4) || sp.entry.FaultModel == protocols.CrossFault) {
+			count = max(maxCount-1, 0)
+		}
 	}
 	if count == 0 {
 		if st.byzantineLevel > 0 && sp.entry.FaultModel != protocols.Crash && d.oneIn(4) {
-			sp.addByzantineClient(s, horizon, d)
+			sp.addByzantineClient(s, st, horizon, d)
 		}
 		return nil
 	}
@@ -43,8 +47,8 @@ func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int
 	}
 	sort.Ints(byzantine)
 	// Byzantine replicas benefit most from requests that only some replicas can authenticate.
-	if st.attack == "" && (d.oneIn(4) || st.prefersOwnAttacks && d.oneIn(3)) {
-		sp.addByzantineClient(s, horizon, d)
+	if (st.attack == "" || st.variesLeaderAndLoad) && (d.oneIn(4) || st.prefersOwnAttacks && d.oneIn(3)) {
+		sp.addByzantineClient(s, st, horizon, d)
 	}
 	together := d.oneIn(2)
 	for i := 0; i < len(byzantine); i++ {
@@ -55,10 +59,13 @@ func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int
 		if st.attack != "" {
 			a = sp.findAttack(st.attack)
 		}
-		if st.reconfigures { // protocol-specific attacks assume a fixed membership
+		if st.reconfigures && st.attack == "" { // protocol-specific attacks assume a fixed membership
 			a = sp.findAttack(reconfigurationAttacks[d.IntN(len(reconfigurationAttacks))])
 		}
 		adv := scenario.Adversary{Attack: a.Name, Options: scenario.Options{Set: drawAttackOptions(a, horizon, d)}}
+		if st.chainsFaults && d.oneIn(2) { // attack only the replicas that recover or catch up
+			adv.Options.Set["class"], adv.Options.Set["altered"] = protocols.ClassBulk.String(), "1000"
+		}
 		members := byzantine[i : i+1]
 		if together {
 			members, i = byzantine[i:], len(byzantine)
@@ -75,6 +82,11 @@ func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int
 // time before GST.
 func drawAttackOptions(a *protocols.Attack, horizon time.Duration, d draw) map[string]string {
 	set := drawOptions(a.Options, d.timeScaleExponent(), d)
+	if a.Name == alterAttack {
+		set = map[string]string{
+			"plan": d.intString(1, 1_000_000), "altered": oneOf(d, "150", "400", "700", "1000"), "withheld": oneOf(d, "0", "0", "100", "300"),
+		}
+	}
 	for _, o := range a.Options {
 		if o.Kind != protocols.OptionDuration {
 			continue
@@ -100,18 +112,24 @@ func drawAttackOptions(a *protocols.Attack, horizon time.Duration, d draw) map[s
 	return set
 }
 
+// alterAttack is the generic attack that treats each message type according to a plan.
+const alterAttack = "alter"
+
 // reconfigurationAttacks are the generic attacks for schedules with reconfigurations.
-var reconfigurationAttacks = []string{"bad-macs", "double-vote", "equivocate", "forge", "mutate", "replay", "selective", "silent-to", "stale"}
+var reconfigurationAttacks = []string{alterAttack, "bad-macs", "double-vote", "equivocate", "forge", "mutate", "replay", "selective", "silent-to", "stale"}
 
 // clientAttacks are the generic attacks that make sense for a client.
-var clientAttacks = []string{"bad-macs", "double-vote", "equivocate", "forge", "mutate", "replay", "selective", "silent-to", "stale"}
+var clientAttacks = []string{alterAttack, "bad-macs", "double-vote", "equivocate", "forge", "mutate", "replay", "selective", "silent-to", "stale"}
 
 // addByzantineClient adds a Byzantine client.
-func (sp *Space) addByzantineClient(s *scenario.Scenario, horizon time.Duration, d draw) {
+func (sp *Space) addByzantineClient(s *scenario.Scenario, st Strategy, horizon time.Duration, d draw) {
 	if sp.entry.FaultModel == protocols.Crash {
 		return
 	}
 	a := sp.drawClientAttack(s, d)
+	if st.attack == alterAttack && !d.oneIn(3) {
+		a = sp.findAttack(alterAttack)
+	}
 	if a == nil {
 		return
 	}

@@ -197,7 +197,7 @@ func (c *Campaign) Run(ctx context.Context) (Summary, error) {
 	// A run allocates a lot but retains little, so collect garbage less often.
 	defer heap.Floor()()
 	begin := time.Now()
-	r := &campaignRun{c: c, firstUnissuedSeed: c.First, endSeed: c.First + int64(c.Seeds), startTime: begin, sentByTag: make(map[protocols.Tag]uint64)}
+	r := &campaignRun{c: c, firstUnissuedSeed: c.First, endSeed: c.First + int64(c.Seeds), startTime: begin, sentByTag: make(map[protocols.Tag]uint64), mutantReach: make(mutantReach)}
 	r.summary = Summary{Protocol: c.Space.Name(), First: c.First, Seeds: c.Seeds}
 	if !c.Space.testsGossip && c.Space.entry.Throughput.AfterGST == 0 {
 		r.summary.Unchecked = []string{Throughput}
@@ -216,7 +216,7 @@ func (c *Campaign) Run(ctx context.Context) (Summary, error) {
 		workers.Go(func() { r.runWorker(ctx, c.NewRunner()) })
 	}
 	workers.Wait()
-	r.summary.Wall, r.summary.Gaps = time.Since(begin), c.Space.coverageGaps(r.sentByTag)
+	r.summary.Wall, r.summary.Gaps = time.Since(begin), c.Space.coverageGaps(r.sentByTag, r.mutantReach)
 	if c.Space.supportsFeatureCombinations() {
 		r.summary.Coverage = r.tally.coverage(c.Space.entry)
 	}
@@ -243,6 +243,7 @@ type campaignRun struct {
 	firstUnissuedSeed int64
 	summary           Summary
 	sentByTag         map[protocols.Tag]uint64
+	mutantReach       mutantReach
 	err               error
 	tally             coverageTally
 }
@@ -292,6 +293,9 @@ func (r *campaignRun) recordOutcome(sched Schedule, out Outcome, err error) {
 	s.Rebuilds += out.Rebuilds
 	for _, t := range out.messageStats {
 		r.sentByTag[t.Tag] += t.Sent
+	}
+	for field, reach := range out.mutantReach {
+		r.mutantReach.raise(field, reach)
 	}
 	s.Virtual += out.Virtual
 	s.Wall = time.Since(r.startTime)

@@ -115,7 +115,12 @@ func TestGapsListUnattackedMessageTypes(t *testing.T) {
 	sp, err := NewSpace(simCatalog(e), e.Name)
 	require.NoError(t, err)
 	want := Gaps{Unforgeable: []string{"OPAQUE"}, Unmutated: []string{"OPAQUE"}, Unsent: []string{"REPLY"}, NoPromises: true, NoEvidence: true}
-	require.Equal(t, want, sp.coverageGaps(map[protocols.Tag]uint64{protocols.TagRequest: 1, 0xF0FF: 1}))
+	want.Unauthenticated = []string{"REQUEST.Auth"}
+	mutants := mutantReach{
+		{protocols.TagRequest, "REQUEST.Auth"}: reachRejected, {protocols.TagRequest, "REQUEST.Op"}: reachAuthentic,
+		{protocols.TagRequest, "REQUEST.Ident"}: reachSent,
+	}
+	require.Equal(t, want, sp.coverageGaps(map[protocols.Tag]uint64{protocols.TagRequest: 1, 0xF0FF: 1}, mutants))
 }
 
 func TestUntriggeredFaultsAreCounted(t *testing.T) {

@@ -26,8 +26,8 @@
 //
 // The faults of a schedule stay within the protocol's fault model. Over the whole run, at most f replicas in total are
 // Byzantine or lose their disk. Schedules of crash-fault protocols have neither of these faults. Any number of replicas
-// may crash and keep their disk. The strategy "disks" is the only exception to the total of f: every replica loses its
-// disk, but only after the previous replica has recovered.
+// may crash and keep their disk. The strategies "disks" and "moments" are the exceptions to the total of f: several
+// replicas lose their disks, but each only after the previous replica has recovered.
 //
 // Cross fault tolerant (XFT) protocols guarantee consistency only outside anarchy. In anarchy, at least one replica is
 // Byzantine, and no majority is correct and synchronous. Anarchy is measured ([observe.Anarchy]) rather than inferred
@@ -48,6 +48,10 @@
 // protocol's own observers also check the evidence on which correct nodes act. In some strategies leaders fail
 // repeatedly, and events may trigger faults. Some schedules have many requests and small protocol windows, such as the
 // checkpoint interval. A few schedules run the marketplace, including the agents that advance ledger time.
+//
+// Two strategies each get up to a fifth of the seeds. In "fields", Byzantine nodes change any field of some message
+// types and authenticate the result. In "moments", a chain of faults begins at events such as a client's acceptance or
+// a recovery from a disk loss (moments.go).
 //
 // Throughput is an invariant, too, for protocols that declare a [protocols.ThroughputShare]. Every 200th seed tests it
 // with default options and a steady load. The schedule is disturbed either by temporary faults or by Byzantine replicas

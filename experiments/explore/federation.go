@@ -74,7 +74,7 @@ func (r *Simulator) newFederationRun(s *scenario.Scenario, traced int) (*federat
 }
 
 func (f *federationRun) runUntilSettled() {
-	waits := func(x *simulation) bool { return x.countWaitingLoads() > 0 }
+	waits := func(x *simulation) bool { return x.countWaitingLoads() > 0 || x.isReconfiguring() }
 	for f.now <= f.gst || f.now < f.gst.Add(f.settlementBound) && (f.Unsettled() != "" ||
 		slices.ContainsFunc(f.sims, waits)) {
 		f.now = f.now.Add(fedsim.Step)
@@ -147,7 +147,8 @@ func (f *federationRun) verdict(parts []Outcome) (Outcome, int) {
 	}
 	for i, x := range f.sims {
 		out := parts[i]
-		if x.checkers.finish(&out); x.checkAnswers(&out, f.settlementBound) {
+		x.checkers.finish(&out)
+		if x.checkAnswers(&out, f.settlementBound) || x.checkReconfigurations(&out, f.settlementBound) {
 			x.explainStall(&out)
 		}
 		if out.Verdict != OK {

@@ -4,6 +4,7 @@ package explore
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -11,12 +12,15 @@ import (
 )
 
 // Gaps lists what a campaign could not attack or check, so that a clean result is not mistaken for safety. The lists
-// hold names of message types.
+// hold names of message types or of their fields.
 type Gaps struct {
-	// Unforgeable lists the message types with content that the attack "forge" cannot access; see adversary.Forgeable.
+	// Unforgeable lists the message types with content that is changed only in its encoding; see adversary.Forgeable.
 	Unforgeable []string `json:"unforgeable,omitempty"`
-	// Unmutated lists the message types that declare no mutations, so "forge" is the only attack that changes them.
+	// Unmutated lists the message types that occurred, but of which no Byzantine node has sent a mutant.
 	Unmutated []string `json:"unmutated,omitempty"`
+	// Unauthenticated lists the fields, such as "PREPARE.Signature", whose mutants a correct node has verified, but always
+	// rejected for an invalid MAC or signature. The rules behind that verification were not attacked.
+	Unauthenticated []string `json:"unauthenticated,omitempty"`
 	// Unsent lists the message types that occurred in no schedule. Attacks derive their messages from real messages, so
 	// these types were never attacked.
 	Unsent []string `json:"unsent,omitempty"`
@@ -27,12 +31,20 @@ type Gaps struct {
 	NoEvidence bool `json:"no_evidence,omitempty"`
 }
 
-func (sp *Space) coverageGaps(sent map[protocols.Tag]uint64) Gaps {
+func (sp *Space) coverageGaps(sent map[protocols.Tag]uint64, mutants mutantReach) Gaps {
 	if !sp.isCluster() {
 		return Gaps{}
 	}
 	byzantine := sp.entry.FaultModel != protocols.Crash
 	g := Gaps{NoPromises: true, NoEvidence: byzantine && sp.entry.Observers == nil}
+	mutated := make(map[protocols.Tag]bool)
+	for field, reach := range mutants {
+		mutated[field.tag] = true
+		if reach == reachRejected {
+			g.Unauthenticated = append(g.Unauthenticated, field.name)
+		}
+	}
+	slices.Sort(g.Unauthenticated)
 	for _, mt := range sp.entry.Messages().Types() {
 		if mt.Record {
 			continue
@@ -44,7 +56,7 @@ func (sp *Space) coverageGaps(sent map[protocols.Tag]uint64) Gaps {
 		if byzantine && !adversary.Forgeable(mt) {
 			g.Unforgeable = append(g.Unforgeable, mt.Name)
 		}
-		if byzantine && len(mt.Mutations) == 0 {
+		if byzantine && sent[mt.Tag] > 0 && !mutated[mt.Tag] {
 			g.Unmutated = append(g.Unmutated, mt.Name)
 		}
 	}
@@ -60,7 +72,8 @@ func (g Gaps) String() string {
 		}
 	}
 	list("cannot be forged (unexported fields, maps or interfaces)", g.Unforgeable)
-	list("cannot be mutated (no MessageType.Mutations)", g.Unmutated)
+	list("sent, but never mutated", g.Unmutated)
+	list("mutated, but never authentic", g.Unauthenticated)
 	list("never sent, so never attacked", g.Unsent)
 	if g.NoPromises {
 		b.WriteString("equivocation and restarts: not checked, because no message type declares Once\n")

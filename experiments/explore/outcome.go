@@ -83,6 +83,7 @@ type Outcome struct {
 
 	messageStats []netsim.TypeStats
 	reachedPaths [rarePathCount]bool
+	mutantReach  mutantReach
 	reachedCases map[string]bool // the coverage cases that a federation reached
 }
 

@@ -5,9 +5,9 @@ package explore
 import (
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/edgebft/edgebft/internal/consensus/mutation"
 	"github.com/edgebft/edgebft/internal/harness/scripted"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/observe"
@@ -126,9 +126,8 @@ func (r *restartChecker) feedInputs(c *scripted.Replica, h *replicaHistory) (inp
 	for _, i := range r.random.Perm(len(h.inbox))[:r.random.IntN(len(h.inbox)+1)] {
 		t := h.inbox[i]
 		input := t.Type.Name + " from " + t.From.Name()
-		if mutations := t.Type.Mutations; t.From == byzantine && len(mutations) > 0 {
-			mutation := mutations[r.random.IntN(len(mutations))]
-			t.Message, input = r.signedCopy(t, mutation.Apply(t.Message, r.random)), input+" with "+strconv.Quote(mutation.Name)
+		if t.From == byzantine {
+			t.Message, input = r.mutate(t), "altered "+input
 		}
 		if t.Message != nil {
 			c.Deliver(t.From, t.Path, t.Message)
@@ -139,24 +138,17 @@ func (r *restartChecker) feedInputs(c *scripted.Replica, h *replicaHistory) (inp
 	return inputs
 }
 
-// signedCopy returns a copy of a mutated message, signed anew with the sender's key. It returns nil if the mutated
-// message does not decode.
-func (r *restartChecker) signedCopy(t netsim.Transit, m protocols.WireMessage) protocols.WireMessage {
-	if m == nil {
-		return nil
-	}
-	body, err := m.MarshalMsg(nil)
-	if err != nil {
-		return nil
-	}
-	if m, err = protocols.DecodeMessage(t.Type, body); err != nil || t.Type.Parts == nil {
-		return m
-	}
+// mutate returns a mutant of a message, authenticated with the sender's keys, or nil.
+func (r *restartChecker) mutate(t netsim.Transit) protocols.WireMessage {
 	keys := netsim.KeysOf(&r.x.Kernel, t.From)
-	for _, p := range t.Type.Parts(nil, keys, &protocols.Envelope{From: t.From, To: t.To, Path: t.Path, Type: t.Type}, m) {
-		if p.Kind == protocols.PartSignature && p.Signer == t.From {
-			copy(p.Proof, auth.New(keys, p.Path, nil).Sign(p.Type, p.Digest))
-		}
+	sender := &mutation.Accomplices{
+		Nodes: protocols.Group{t.From},
+		Auth:  func(_ protocols.NodeID, path string) protocols.Auth { return auth.New(keys, path, nil) },
 	}
-	return m
+	mutator := mutation.New(r.x.Kernel.Table, r.x.Config.Replicas, sender)
+	original := mutation.Original{Message: t.Message, From: t.From, To: protocols.Group{t.To}, Path: t.Path, Hasher: keys}
+	if declared := t.Type.Mutations; len(declared) > 0 && r.random.IntN(2) == 0 {
+		return mutator.Renew(original, declared[r.random.IntN(len(declared))].Apply(t.Message, r.random))
+	}
+	return mutator.Mutate(original, mutation.Content, r.random.Uint64())
 }

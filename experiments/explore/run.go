@@ -50,6 +50,7 @@ type simulation struct {
 	recoveryChecker      *recoveryChecker
 	finality             *finalityChecker // nil except for XPaxos with checks.timely
 	rarePaths            pathRecorder
+	mutants              mutantTracker
 	market               *market             // nil for other applications
 	sessions             *sessions           // nil for other applications
 	customWorkload       *workloads.Workload // nil for built-in applications without gateways
@@ -179,7 +180,7 @@ func (x *simulation) build(r *Simulator) error {
 	crew := assembly.Crew{
 		Checker: x.checkers.checker, Observers: observers,
 		Primary: func() protocols.NodeID { return x.progress.primary },
-		Process: x.newProcessLoad,
+		Process: x.newProcessLoad, OnMutant: x.mutants.onMutant,
 		Ordered: func(client protocols.NodeID, op []byte) { x.checkers.history.Beside(x.Sim.Now(), client, op) },
 	}
 	if x.market != nil {
@@ -206,6 +207,9 @@ func (x *simulation) onStep(t netsim.Transit) {
 	}
 	if x.stepCount >= budgetOverrunFactor*Budget && !x.s.Checks.Throughput {
 		x.Sim.Stop("budget")
+	}
+	if x.mutants.fields != nil && !x.Lies(t.To) {
+		x.mutants.onHandled(t)
 	}
 	if x.restartChecker != nil {
 		x.restartChecker.onStep(t)
@@ -329,7 +333,7 @@ func (x *simulation) finishAndCheckSafety(err error) (out Outcome, ended bool) {
 	out = Outcome{Node: protocols.Nobody, At: stats.Now, Virtual: time.Duration(stats.Now), Events: stats.Events, TraceHash: stats.TraceHash, Points: x.Sim.PointStats()}
 	out.Requests, out.Answered = x.requestCounts()
 	out.Changes, out.Recoveries, out.messageStats = x.Changed(), x.recoveryChecker.numRecoveries, stats.Types
-	out.reachedPaths = x.rarePaths.reached
+	out.reachedPaths, out.mutantReach = x.rarePaths.reached, x.mutants.reach
 	x.markSessionPaths(&out.reachedPaths)
 	out.Untriggered = x.plannedFaultCount - len(x.Kernel.Faults) + stats.Untriggered
 	if x.restartChecker != nil {

@@ -67,6 +67,10 @@ func (sp *Space) Draw(seed int64) Schedule {
 	if st.usesPriorities {
 		st.failsLeaders = d.oneIn(2)
 	}
+	if st.variesLeaderAndLoad {
+		st.failsLeaders, st.manyRequests = d.oneIn(2), d.oneIn(6)
+		st.reconfigures = d.oneIn(8) && sp.whyUnusable(Strategy{reconfigures: true}) == ""
+	}
 	var mix faultMix
 	if sp.entry.FaultModel == protocols.CrossFault {
 		mix = drawFaultMix(st, sp.randomStream(seed, "mixture"))
@@ -168,7 +172,12 @@ func (sp *Space) drawFailpoints(seed int64) []string {
 
 // drawCluster draws the cluster's size, protocol options and network, and returns the length of the safety phase.
 func (sp *Space) drawCluster(s *scenario.Scenario, st Strategy, d draw) time.Duration {
-	if d.oneIn(6) || st.manyEpochs {
+	// A chain of faults needs f=2 to combine a Byzantine replica with a disk loss, and in an XFT protocol with any fault.
+	twoFaultsPercent := 50
+	if sp.entry.FaultModel == protocols.CrossFault {
+		twoFaultsPercent = 75
+	}
+	if d.oneIn(6) || st.manyEpochs || st.chainsFaults && d.percentChance(twoFaultsPercent) {
 		s.F = 2
 	}
 	s.N = sp.entry.Replicas(s.F)
@@ -217,7 +226,7 @@ func (sp *Space) drawCluster(s *scenario.Scenario, st Strategy, d draw) time.Dur
 		scale = max(scale, 0)
 	}
 	ratio, limit := d.between(-4, 2), 8*time.Second
-	if st.failsLeaders || st.manyEpochs { // time for several views or epochs
+	if st.failsLeaders || st.manyEpochs || st.chainsFaults { // time for several views or epochs
 		scale, ratio = min(scale, 0), d.between(1, 4)
 	}
 	if st.manyTimeouts {
@@ -232,7 +241,7 @@ func (sp *Space) drawCluster(s *scenario.Scenario, st Strategy, d draw) time.Dur
 	horizon := time.Duration(scaleByPowerOfTwo(int64(time.Second), scale+ratio))
 	horizon = max(20*time.Millisecond, min(horizon, limit)).Round(time.Microsecond)
 	if sp.entry.FaultModel == protocols.CrossFault {
-		return sp.drawSynchronyBound(s, horizon, d)
+		return sp.drawSynchronyBound(s, st, horizon, d)
 	}
 	return horizon
 }
@@ -266,7 +275,7 @@ func (sp *Space) drawLoad(s *scenario.Scenario, st Strategy, horizon time.Durati
 	switch {
 	case st.manyRequests:
 		requests = d.between(50, 200) / int64(s.Clients)
-	case st.failsLeaders, st.manyEpochs: // enough requests for every view or epoch
+	case st.failsLeaders, st.manyEpochs, st.chainsFaults: // enough requests for every view or epoch
 		requests = d.between(4, int64(32/s.Clients))
 	}
 	w := &s.Workload

@@ -28,6 +28,10 @@ type Strategy struct {
 	manyRequests bool
 	// manyTimeouts makes the schedule long enough for many timeouts to expire in sequence.
 	manyTimeouts bool
+	// variesLeaderAndLoad draws failsLeaders, manyRequests and reconfigures anew for each schedule.
+	variesLeaderAndLoad bool
+	// chainsFaults often gives schedules f=2, with one Byzantine replica, so that a disk can be lost too.
+	chainsFaults bool
 	// usesPriorities lets random message priorities, instead of network delays, decide the delivery order.
 	usesPriorities bool
 	// failsLinks makes links between replicas fail permanently.
@@ -80,6 +84,17 @@ var strategies = []Strategy{
 		Name: followersStrategy, weight: 10, faultKinds: append([]string{"crash", "crash", "pause", "clock"}, memberLinkFaultKinds...),
 		Doc: "relays and leaves follow the cluster under crashes, lost disks, wrong clocks, bad links, distant " +
 			"validators, and Byzantine relays and validators; runs only if named",
+	},
+	{
+		Name: "fields", weight: 10, seedPeriod: 5, seedOffset: 23, faultKinds: []string{"isolate", "crash", "clog"}, byzantineLevel: 2,
+		attack: alterAttack, variesLeaderAndLoad: true,
+		Doc: "f replicas alter any field of some message types and authenticate the result, often while leaders fail",
+	},
+	{
+		Name: "moments", weight: 10, seedPeriod: 5, seedOffset: 26, byzantineLevel: 1, attack: alterAttack, chainsFaults: true,
+		finishDraw: (*Space).chainFaults,
+		Doc: "faults strike just after a client accepts, in a view change or switch, and during or after a disk recovery, " +
+			"while up to f replicas alter fields",
 	},
 	{
 		Name: devicesStrategy, weight: 10, seedPeriod: 80, seedOffset: 75,

@@ -27,6 +27,9 @@ const (
 
 // drawFaultMix draws a mix that keeps at least some of the strategy's faults.
 func drawFaultMix(st Strategy, d draw) faultMix {
+	if st.chainsFaults || st.variesLeaderAndLoad && !st.failsLeaders {
+		return mixTimely
+	}
 	choice := []faultMix{mixAll}
 	unreliable := st.lossy || st.usesPriorities // priorities cause long message delays
 	if st.byzantineLevel < 2 || unreliable {
@@ -70,9 +73,9 @@ func (f *faultDraw) drawWithoutAnarchy(bound time.Duration) {
 }
 
 // drawSynchronyBound raises Δ, the assumed bound on message delays, to a value that the fault-free network meets. It
-// returns the length of the safety phase. That length is 2 to 64 times Δ, so that faults occur both together and in
+// returns the length of the safety phase. That length is 2 to 128 times Δ, so that faults occur both together and in
 // sequence with view changes in between.
-func (sp *Space) drawSynchronyBound(s *scenario.Scenario, horizon time.Duration, d draw) time.Duration {
+func (sp *Space) drawSynchronyBound(s *scenario.Scenario, st Strategy, horizon time.Duration, d draw) time.Duration {
 	i := slices.IndexFunc(sp.entry.Options, func(o protocols.Option) bool { return o.Name == protocols.DeltaOption })
 	if i < 0 {
 		return horizon
@@ -86,7 +89,11 @@ func (sp *Space) drawSynchronyBound(s *scenario.Scenario, horizon time.Duration,
 		delta = max(set, minDelta)
 		s.Options.Set[o.Name] = formatOption(o, int64(delta))
 	}
-	return max(20*time.Millisecond, min(delta<<d.between(1, 6), time.Minute)).Round(time.Microsecond)
+	exponent := d.between(1, 6)
+	if st.chainsFaults { // an outage must outlast several view changes
+		exponent = 4 + exponent/2
+	}
+	return max(20*time.Millisecond, min(delta<<exponent, time.Minute)).Round(time.Microsecond)
 }
 
 // deltaOf returns a schedule's synchrony bound Δ.

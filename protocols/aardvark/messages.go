@@ -10,8 +10,6 @@ package aardvark
 //msgp:limit arrays:65536 maps:0
 
 import (
-	"math/rand/v2"
-
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -49,10 +47,6 @@ func Messages() *protocols.MessageTable {
 			New:   func() wire { return new(Complaint) },
 			Round: func(m wire) protocols.Round { return protocols.Round{View: m.(*Complaint).Next} },
 			Trace: func(m wire, t protocols.TraceHash) { t.U64(m.(*Complaint).Next) },
-			Mutations: []protocols.Mutation{
-				{Name: "view+1", Apply: func(m wire, _ *rand.Rand) wire { return &Complaint{m.(*Complaint).Next + 1} }},
-				{Name: "all views", Apply: func(wire, *rand.Rand) wire { return &Complaint{^uint64(0)} }},
-			},
 		},
 		{
 			Tag: TagForward, Name: "FORWARD", Class: protocols.ClassOrder, Seal: protocols.SealMAC,
@@ -61,10 +55,6 @@ func Messages() *protocols.MessageTable {
 				return append(dst, m.(*Forward).Request.Part(h, protocols.OuterPath(e.Path)))
 			},
 			Trace: func(m wire, t protocols.TraceHash) { protocols.TraceRequest(&m.(*Forward).Request, t) },
-			Mutations: []protocols.Mutation{{Name: "timestamp+1", Apply: func(m wire, _ *rand.Rand) wire {
-				r := &m.(*Forward).Request
-				return &Forward{protocols.Request{Client: r.Client, Timestamp: r.Timestamp + 1, Op: r.Op, Signed: r.Signed, Auth: r.Auth}}
-			}}},
 		},
 	})
 }

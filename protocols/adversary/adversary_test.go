@@ -35,7 +35,7 @@ func TestNames(t *testing.T) {
 		}
 		require.Panics(t, func() { a.New(&protocols.Config{}, protocols.Options{}, nil) }, "a table is needed to build one")
 	}
-	require.Equal(t, []string{"silent", "silent-to", "selective", "delay", "bad-macs", "equivocate", "double-vote", "mutate", "wrong-replies", "byzzfuzz", "stale", "replay", "flood", "twins", "questions", "forge"}, names)
+	require.Equal(t, []string{"silent", "silent-to", "selective", "delay", "bad-macs", "equivocate", "double-vote", "mutate", "wrong-replies", "byzzfuzz", "stale", "replay", "flood", "twins", "questions", "forge", "alter"}, names)
 }
 
 func TestSilent(t *testing.T) {

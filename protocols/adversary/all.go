@@ -22,7 +22,7 @@ func All(table *protocols.MessageTable) []protocols.Attack {
 		{"selective", "sends each message to a subset of the replicas: f+1 unless reach is set", selectiveOptions(), newSelective},
 		{"delay", "delays outgoing messages, for example until just before a timeout (holds at most 4,096; further messages are sent immediately)", delayOptions(), newDelay},
 		{"bad-macs", "sends messages whose authenticators do not verify at its victims", victimOptions(1), newBadMACs},
-		{"equivocate", "sends conflicting messages to different nodes, using the mutations in the message table", equivocateOptions(), newEquivocate},
+		{"equivocate", "sends conflicting messages to different nodes", equivocateOptions(), newEquivocate},
 		{"double-vote", "sends both the original and a mutated copy of each message to every receiver", []protocols.Option{rateOption(1000, "messages attacked per 1,000"), classOption(2)}, newDoubleVote},
 		{"mutate", "sends the same mutated message to every receiver", []protocols.Option{rateOption(1000, "messages attacked per 1,000"), classOption(2)}, newMutate},
 		{"wrong-replies", "sends wrong replies to clients; colluding replicas send the same wrong reply", []protocols.Option{rateOption(1000, "replies attacked per 1,000")}, newWrongReplies},
@@ -33,6 +33,7 @@ func All(table *protocols.MessageTable) []protocols.Attack {
 		{"twins", "runs two correct replicas with one identity, each connected to a subset of the other nodes; the subsets are redrawn every period", twinsOptions(), newTwins},
 		{"questions", "follows the protocol, but keeps querying all replicas for old and recent decisions, batches and states, using the queries in the message table (keeps 256 for each of 16 kinds)", questionOptions(), newQuestions},
 		{"forge", "sends requests that no client signed, defective or stale certificates, messages of other replicas as its own, and messages with a changed field (keeps 8 of each type)", forgeOptions(), newForger},
+		{"alter", "alters or withholds some message types, as drawn from a plan, and follows the protocol in all others", alterOptions(), newAlter},
 	}
 	out := make([]protocols.Attack, len(list))
 	for i := range list {

@@ -3,6 +3,7 @@
 package adversary
 
 import (
+	"github.com/edgebft/edgebft/internal/consensus/mutation"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -23,7 +24,7 @@ func (a badMACs) send(l *lane, e protocols.Env, to protocols.Group, m protocols.
 	bad := func(id protocols.NodeID) bool { return l.isOutsider(id) && a.victims.has(id) }
 	mt := l.table.Lookup(m.Tag())
 	if mt != nil && mt.Parts != nil {
-		if c := copyOf(mt, m); c != nil && l.reauthenticate(e, mt, c, bad) {
+		if c := mutation.Copy(mt, m); c != nil && l.corruptMACs(e, mt, c, bad) {
 			m = c
 		}
 	}
@@ -33,4 +34,20 @@ func (a badMACs) send(l *lane, e protocols.Env, to protocols.Group, m protocols.
 		return
 	}
 	t.MulticastBad(to, m, bad)
+}
+
+// corruptMACs corrupts the victims' entries in the node's own MAC vectors inside m, and reports whether there were any.
+// m must be a private copy.
+func (l *lane) corruptMACs(e protocols.Env, mt *protocols.MessageType, m protocols.WireMessage, isVictim func(protocols.NodeID) bool) (corrupted bool) {
+	for _, p := range mt.Parts(nil, e.Auth(), &protocols.Envelope{From: l.self(), To: l.self(), Path: e.Path(), Type: mt}, m) {
+		isOwnVector := p.Kind == protocols.PartMAC && p.Signer == l.self() && p.Path == e.Path() &&
+			len(p.Proof) == len(l.cfg.Replicas)*protocols.MACSize
+		for i, id := range l.cfg.Replicas {
+			if isOwnVector && isVictim(id) {
+				p.Proof[i*protocols.MACSize] ^= 1
+				corrupted = true
+			}
+		}
+	}
+	return corrupted
 }

@@ -10,7 +10,7 @@ import (
 // is a distinct combination of path, view, sequence number and phase. Rounds are numbered in the order in which the
 // node first sends a message in them.
 type byzzFuzz struct {
-	honest
+	mutating
 	faultCount, roundCount int
 	faults                 []processFault
 	roundNumbers           map[roundKey]int // maps each round to its ordinal number; at most roundCount entries
@@ -87,8 +87,8 @@ func (a *byzzFuzz) send(l *lane, e protocols.Env, to protocols.Group, m protocol
 		if len(hit) == 0 {
 			continue
 		}
-		c, ok := l.mutate(e, m, f.mutationChoice)
-		if !ok {
+		c := l.mutate(e, hit, m, f.mutationChoice)
+		if c == nil {
 			continue
 		}
 		sendUnchanged(e, hit, c)

@@ -2,19 +2,19 @@
 
 // Package adversary holds the Byzantine behaviours that work on every protocol. Each is a protocols.Attack, which wraps
 // the Env and the Node of every lane (event loop) of one otherwise unmodified node. An attack sees and changes what
-// that node sends and receives. It has only that node's keys, since it can send only through that node's Env. The same
-// attacks run in the simulator and over TCP.
+// that node sends and receives. It can send only through that node's Env, and has no key of a correct node. The
+// same attacks run in the simulator and over TCP.
 //
 // [All] lists the attacks for one protocol. They rely on the protocol's message table, in which each message type
-// declares its traffic class, its round and its mutations (plausible false variants of a message). The host
-// authenticates a mutated message again, and the attacker's own signatures and authenticators inside the message are
-// regenerated. The message therefore passes admission (the receiver's checks on arrival).
+// declares its traffic class and its round. The attacks that change messages derive their mutants from a message's
+// structure: any field can change, and the digests, MACs and signatures that cover it are renewed. The simulator gives
+// them the keys of all Byzantine nodes for this. The host authenticates the mutant as a whole, so it passes admission
+// (the receiver's checks on arrival). A type may declare further mutations (MessageType.Mutations).
 //
 // A message type also declares the queries that can be derived from its messages (MessageType.Questions). The attack
 // "questions" sends them repeatedly, and shows whether a protocol limits what it serves on request.
 //
-// The attack "forge" needs no declarations. It finds requests, lists, digests and numbers in a message by reflection
-// ([Forgeable]), and it deceives its own node into building proposals and certificates from invented input.
+// The attack "forge" also deceives its own node into building proposals and certificates from invented input.
 //
 // Common rules:
 //

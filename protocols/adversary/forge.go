@@ -6,10 +6,11 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/consensus/mutation"
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Kinds of forgery. The first six change a message's fields (forge_fields.go).
+// Kinds of forgery. The first six change a message's fields.
 const (
 	forgeRequest = "request"  // a request that its client did not authenticate
 	forgeEmpty   = "empty"    // a certificate or another list without entries
@@ -23,9 +24,18 @@ const (
 
 var fieldForgeries = []string{forgeRequest, forgeEmpty, forgeShort, forgeRepeat, forgeStale, forgeField}
 
+var changeOfForgery = map[string]mutation.Kinds{
+	forgeRequest: mutation.Request, forgeEmpty: mutation.Empty, forgeShort: mutation.Short,
+	forgeRepeat: mutation.Repeat, forgeStale: mutation.Seen, forgeField: mutation.Value,
+}
+
+// Forgeable reports whether the attack "forge" can reach all content of a message type by reflection. Maps, interfaces,
+// and structs that have only unexported fields are changed only in the message's encoding.
+func Forgeable(mt *protocols.MessageType) bool { return mutation.Reflectable(mt) }
+
 const (
-	// maxSamplesPerType bounds the number of messages of one type that a forger keeps as a source of field values.
-	maxSamplesPerType = 8
+	// maxSampledPaths bounds the number of instance paths that a forger keeps.
+	maxSampledPaths = 8
 	// sendsPerInventedQuorum is the number of consecutive outgoing messages that go through inventQuorum. It is enough
 	// for a proposal, the votes for that proposal and the resulting certificate.
 	sendsPerInventedQuorum = 6
@@ -43,24 +53,21 @@ func forgeOptions() []protocols.Option {
 // messages that its node sends. It also feeds the node invented requests and votes, from which the node's correct code
 // then builds well-formed messages.
 type forger struct {
-	honest
+	mutating
 	ratePermille, maxAttacksPerType int
 	kind                            string
 
 	ownNode            *deceivableNode // nil for a client
 	inventionSendsLeft int             // how many more outgoing messages go through inventQuorum
-	authHistory        authHistory
 	attackCounts       map[protocols.Tag]int
-	samples            map[protocols.Tag][]protocols.WireMessage
-	tags               []protocols.Tag // the keys of samples
-	paths              []string        // a sample of the recently used instance paths
+	paths              []string // a sample of the recently used instance paths
 }
 
 func newForger(_ *protocols.Config, o protocols.Options) func() attacker {
 	return func() attacker {
 		return &forger{
 			ratePermille: o.Int("rate"), maxAttacksPerType: o.Int("limit"), kind: o.Choice("forgery"),
-			attackCounts: make(map[protocols.Tag]int), samples: make(map[protocols.Tag][]protocols.WireMessage),
+			attackCounts: make(map[protocols.Tag]int),
 		}
 	}
 }
@@ -71,13 +78,10 @@ func (f *forger) shouldUseKind(l *lane, kind string, n int) bool {
 	return f.kind == kind || f.kind == "all" && l.rand().IntN(n) == 0
 }
 
-// sampleAndSelect stores m as a sample and decides whether to attack m. It returns m's type if so, and otherwise nil.
+// sampleAndSelect stores the path as a sample and decides whether to attack m. It returns m's type if so, and
+// otherwise nil.
 func (f *forger) sampleAndSelect(l *lane, path string, m protocols.WireMessage) *protocols.MessageType {
 	tag := m.Tag()
-	if f.samples[tag] == nil {
-		f.tags = append(f.tags, tag)
-	}
-	f.samples[tag] = addSample(f.samples[tag], m, l.rand())
 	if !slices.Contains(f.paths, path) {
 		f.paths = addSample(f.paths, path, l.rand())
 	}
@@ -87,8 +91,8 @@ func (f *forger) sampleAndSelect(l *lane, path string, m protocols.WireMessage) 
 	return l.table.Lookup(tag)
 }
 
-func addSample[T any](list []T, x T, r *rand.Rand) []T {
-	if len(list) < maxSamplesPerType {
+func addSample(list []string, x string, r *rand.Rand) []string {
+	if len(list) < maxSampledPaths {
 		return append(list, x)
 	}
 	list[r.IntN(len(list))] = x
@@ -110,7 +114,7 @@ func (f *forger) send(l *lane, e protocols.Env, to protocols.Group, m protocols.
 		f.inventQuorum(l, e, mt, to, m)
 		return
 	}
-	forged := f.forge(l, e, mt, m, l.self(), f.fieldKinds())
+	forged := f.forge(l, l.original(e, to, m), l.self(), f.fieldKinds())
 	if forged == nil {
 		sendUnchanged(e, to, m)
 		return
@@ -139,7 +143,7 @@ func (f *forger) inventQuorum(l *lane, e protocols.Env, mt *protocols.MessageTyp
 	}
 	victims, _ := l.split(to, l.isOutsider)
 	for _, kind := range []string{forgeEmpty, forgeShort, forgeShort, forgeRepeat, forgeRepeat} {
-		if forged := f.forge(l, e, mt, m, l.self(), []string{kind}); forged != nil && f.ownNode.deceived {
+		if forged := f.forge(l, l.original(e, to, m), l.self(), []string{kind}); forged != nil && f.ownNode.deceived {
 			f.ownNode.afterHandler(func() { sendUnchanged(e, victims, forged) })
 		}
 	}
@@ -159,7 +163,8 @@ func (f *forger) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage
 	}
 	switch {
 	case from.IsClient() && f.shouldUseKind(l, forgeRequest, 4):
-		if forged := f.forge(l, l.root, mt, m, l.self(), []string{forgeRequest}); forged != nil {
+		request := mutation.Original{Message: m, From: from, To: protocols.Group{l.self()}, Path: e.Path, Hasher: l.root.Auth()}
+		if forged := f.forge(l, request, l.self(), []string{forgeRequest}); forged != nil {
 			f.attackCounts[mt.Tag]++
 			f.ownNode.injectFake(*e, forged)
 		}
@@ -171,20 +176,18 @@ func (f *forger) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage
 		f.attackCounts[mt.Tag]++
 		// Let the node handle m first. The forger needs the digests that m's signatures cover, and they are recorded during
 		// handling.
-		f.ownNode.afterHandler(func() { f.resendAsOwn(l, env, mt, m, from) })
+		f.ownNode.afterHandler(func() { f.resendAsOwn(l, env, m, from) })
 	}
 }
 
 // resendAsOwn sends a message of another node as the attacker's own. It usually changes some fields, and sometimes
 // sends the message to another protocol instance (path).
-func (f *forger) resendAsOwn(
-	l *lane, e protocols.Env, mt *protocols.MessageType, m protocols.WireMessage, author protocols.NodeID,
-) {
+func (f *forger) resendAsOwn(l *lane, e protocols.Env, m protocols.WireMessage, author protocols.NodeID) {
 	if other := l.envs[pickRandom(f.paths, l.rand())]; other != nil && l.chance(125) {
 		e = other
 	}
 	kinds := pickRandom([][]string{nil, {forgeField}, fieldForgeries}, l.rand())
-	if forged := f.forge(l, e, mt, m, author, kinds); forged != nil {
+	if forged := f.forge(l, l.original(e, l.cfg.Replicas, m), author, kinds); forged != nil {
 		victims, _ := l.split(l.cfg.Replicas, l.isOutsider)
 		sendUnchanged(e, victims, forged)
 	}
@@ -199,45 +202,39 @@ func (f *forger) injectFakeCopies(
 		if id == author || id == l.self() || l.chance(400) || mt.Lane != nil && mt.Lane(&e, m) != l.root.Lane() {
 			continue
 		}
-		if c := copyOf(mt, m); c != nil {
-			replaceAuthor(c, author, id)
+		if c := mutation.Copy(mt, m); c != nil {
+			mutation.ReplaceAuthor(c, author, id)
 			f.ownNode.afterHandler(func() { f.ownNode.injectFake(e, c) })
 		}
 	}
 }
 
-// forge returns a forged copy of m. It makes the attacker the author, applies some of the given kinds of forgery, and
-// usually signs the copy again. It returns nil if none of the kinds applies, or if the result cannot be decoded.
-func (f *forger) forge(l *lane, e protocols.Env, mt *protocols.MessageType, m protocols.WireMessage, author protocols.NodeID, kinds []string) protocols.WireMessage {
-	c, r := copyOf(mt, m), l.rand()
-	if c == nil {
+// forge returns a forged copy of a message. It makes the attacker the author, and applies some of the given kinds of
+// forgery. It returns nil if none of the kinds applies, or if the result cannot be decoded.
+func (f *forger) forge(l *lane, o mutation.Original, author protocols.NodeID, kinds []string) protocols.WireMessage {
+	if len(o.To) == 0 {
 		return nil
 	}
-	if author.IsReplica() {
-		replaceAuthor(c, author, l.self())
+	if author != l.self() {
+		if o.Message = l.mutator.Usurp(o, author); o.Message == nil {
+			return nil
+		}
 	}
-	ed := fieldEditor{Rand: r, hasher: e.Auth(), replicaCount: l.cfg.N, donor: pickRandom(f.samples[pickRandom([]protocols.Tag{mt.Tag, pickRandom(f.tags, r)}, r)], r)}
 	changed := len(kinds) == 0
-	for _, i := range r.Perm(len(kinds)) {
-		if ed.apply(kinds[i], c) {
-			// Copy the message again. This drops outdated cached digests, and ends any sharing of memory with the message
-			// that supplied the stale field values.
-			if c = copyOf(mt, c); c == nil {
-				return nil
-			}
-			if changed = true; !l.chance(250) {
-				break
-			}
+	for _, i := range l.rand().Perm(len(kinds)) {
+		mutant := l.mutator.Mutate(o, changeOfForgery[kinds[i]]|mutation.Unauthentic, l.rand().Uint64())
+		if mutant == nil {
+			continue
+		}
+		o.Message, changed = mutant, true
+		if !l.chance(250) {
+			break
 		}
 	}
 	if !changed {
 		return nil
 	}
-	if l.chance(875) {
-		f.authHistory.renewSignatures(e.Auth(), c, author, ed.replacements, r)
-		l.reauthenticate(e, mt, c, nil)
-	}
-	return c
+	return o.Message
 }
 
 // deceivableNode wraps the correct protocol code of an attacking node, so that the forger can feed it fake messages.

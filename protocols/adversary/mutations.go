@@ -3,79 +3,59 @@
 package adversary
 
 import (
+	"cmp"
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/consensus/mutation"
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// mutate applies one of the message type's mutations to a copy of m, and regenerates this node's authenticators in the
-// copy. The argument pick selects the mutation. The second result is false if the type has no mutations, the selected
-// mutation does not apply to m, or the mutated message cannot be encoded.
-func (l *lane) mutate(e protocols.Env, m protocols.WireMessage, pick uint64) (protocols.WireMessage, bool) {
+// mutating is embedded by the attackers that mutate messages. It makes the lane record the values and the cryptographic
+// operations from which mutants are built.
+type mutating struct{ honest }
+
+func (mutating) mutates() {}
+
+// newMutator returns the lane's Mutator. Unless the simulator shares keys, it has only the node's own keys.
+func (l *lane) newMutator() *mutation.Mutator {
+	if l.accomplices != nil {
+		return mutation.New(l.table, l.cfg.Replicas, l.accomplices)
+	}
+	nodes := append(l.colluders.Without(l.self()), l.self())
+	slices.Sort(nodes)
+	ownAuth := func(node protocols.NodeID, path string) protocols.Auth {
+		if e := l.envs[path]; e != nil && node == l.self() {
+			return e.Auth()
+		}
+		return nil
+	}
+	return mutation.New(l.table, l.cfg.Replicas, &mutation.Accomplices{Nodes: nodes, Auth: ownAuth})
+}
+
+// original describes a message that the node sends through e.
+func (l *lane) original(e protocols.Env, to protocols.Group, m protocols.WireMessage) mutation.Original {
+	return mutation.Original{Message: m, From: l.self(), To: to, Path: e.Path(), Hasher: e.Auth()}
+}
+
+// mutate returns a mutant of m for the given receivers, or nil if it finds none. The seed selects the mutation. If the
+// message type declares mutations, half of the seeds select one of those.
+func (l *lane) mutate(e protocols.Env, to protocols.Group, m protocols.WireMessage, seed uint64) protocols.WireMessage {
 	mt := l.table.Lookup(m.Tag())
-	if mt == nil || len(mt.Mutations) == 0 {
-		return nil, false
-	}
-	c := mt.Mutations[pick%uint64(len(mt.Mutations))].Apply(m, l.rand())
-	if c == nil || c.Tag() != m.Tag() {
-		return nil, false
-	}
-	c = copyOf(mt, c)
-	if c == nil {
-		return nil, false
-	}
-	l.reauthenticate(e, mt, c, nil)
-	return c, true
-}
-
-// mutateRandomly calls mutate with a random mutation.
-func (l *lane) mutateRandomly(e protocols.Env, m protocols.WireMessage) (protocols.WireMessage, bool) {
-	return l.mutate(e, m, l.rand().Uint64())
-}
-
-// copyOf returns a deep copy that shares nothing with m, or nil if m cannot be
-// encoded or would not be accepted by a decoder.
-func copyOf(mt *protocols.MessageType, m protocols.WireMessage) protocols.WireMessage {
-	body, err := m.MarshalMsg(nil)
-	if err != nil {
+	if mt == nil || len(to) == 0 {
 		return nil
 	}
-	c, err := protocols.DecodeMessage(mt, body)
-	if err != nil {
-		return nil
-	}
-	return c
-}
-
-// reauthenticate regenerates this node's authenticators inside m. It overwrites them in place, so m must be a private
-// deep copy. The callback, if not nil, selects the receivers that get an invalid MAC. The result reports whether any
-// MAC was made invalid.
-func (l *lane) reauthenticate(e protocols.Env, mt *protocols.MessageType, m protocols.WireMessage, corrupt func(protocols.NodeID) bool) (corrupted bool) {
-	if mt.Parts == nil {
-		return false
-	}
-	auth := e.Auth()
-	for _, p := range mt.Parts(nil, auth, &protocols.Envelope{From: l.self(), To: l.self(), Path: e.Path(), Type: mt}, m) {
-		if p.Signer != l.self() || p.Path != e.Path() {
-			continue // signed by another node, or for a path for which this Env cannot sign
-		}
-		switch {
-		case p.Kind == protocols.PartSignature && len(p.Proof) == protocols.SignatureSize:
-			copy(p.Proof, auth.Sign(p.Type, p.Digest))
-		case p.Kind == protocols.PartMAC && len(p.Proof) == len(l.cfg.Replicas)*protocols.MACSize:
-			copy(p.Proof, auth.MACs(p.Type, l.cfg.Replicas, p.Digest))
-			for i, id := range l.cfg.Replicas {
-				if corrupt != nil && corrupt(id) {
-					p.Proof[i*protocols.MACSize] ^= 1
-					corrupted = true
-				}
-			}
+	if declared := mt.Mutations; len(declared) > 0 && seed%2 == 0 {
+		changed := declared[seed/2%uint64(len(declared))].Apply(m, l.rand())
+		if mutant := l.mutator.Renew(l.original(e, to, m), changed); mutant != nil {
+			return mutant
 		}
 	}
-	return corrupted
+	return l.mutator.Mutate(l.original(e, to, m), mutation.Content, seed)
 }
 
 // equivocationAttack sends conflicting messages to different receivers.
 type equivocationAttack struct {
-	honest
+	mutating
 	attackPermille, deceivedPermille int
 	class                            string
 }
@@ -102,21 +82,14 @@ func (a equivocationAttack) send(l *lane, e protocols.Env, to protocols.Group, m
 	sendUnchanged(e, others, m)
 	// Two mutated versions and the original are enough to split any quorum three ways.
 	for _, half := range []protocols.Group{deceived[:len(deceived)/2], deceived[len(deceived)/2:]} {
-		if len(half) == 0 {
-			continue
-		}
-		if c, ok := l.mutateRandomly(e, m); ok {
-			sendUnchanged(e, half, c)
-		} else {
-			sendUnchanged(e, half, m)
-		}
+		sendUnchanged(e, half, cmp.Or(l.mutate(e, half, m, l.rand().Uint64()), m))
 	}
 }
 
 // doubleVoteAttack sends every receiver both the original and a mutated message. For the attack "mutate" it sends only
 // the mutated message.
 type doubleVoteAttack struct {
-	honest
+	mutating
 	attackPermille int
 	class          string
 	mutatedOnly    bool
@@ -137,12 +110,12 @@ func (a doubleVoteAttack) send(l *lane, e protocols.Env, to protocols.Group, m p
 		sendUnchanged(e, to, m)
 		return
 	}
-	c, ok := l.mutateRandomly(e, m)
-	if !ok {
+	outsiders, peers := l.split(to, l.isOutsider)
+	c := l.mutate(e, outsiders, m, l.rand().Uint64())
+	if c == nil {
 		sendUnchanged(e, to, m)
 		return
 	}
-	outsiders, peers := l.split(to, l.isOutsider)
 	sendUnchanged(e, peers, m)
 	first, second := m, c
 	if !a.mutatedOnly && l.rand().Uint64()&1 == 0 {
@@ -157,7 +130,7 @@ func (a doubleVoteAttack) send(l *lane, e protocols.Env, to protocols.Group, m p
 // wrongReplies sends wrong replies to clients. The mutation depends only on the message, so that colluding replicas
 // send the same wrong reply.
 type wrongReplies struct {
-	honest
+	mutating
 	attackPermille int
 }
 
@@ -173,17 +146,30 @@ func (a wrongReplies) send(l *lane, e protocols.Env, to protocols.Group, m proto
 		return
 	}
 	mt := l.table.Lookup(m.Tag())
-	if mt != nil && len(mt.Mutations) > 0 && l.chance(a.attackPermille) {
-		pick := uint64(len(mt.Mutations) - 1) // by convention, the last mutation changes the payload
-		if r := mt.Round; r != nil {
-			at := r(m)
-			if at.Seq%4 == 3 { // occasionally mutate another field
-				pick = at.Seq / 4
-			}
-		}
-		if c, ok := l.mutate(e, m, pick); ok {
-			m = c
+	if mt == nil || !l.chance(a.attackPermille) {
+		sendUnchanged(e, clients, m)
+		return
+	}
+	var seed uint64
+	if mt.Round != nil {
+		seed = mt.Round(m).Seq
+	}
+	if seed%4 != 3 { // occasionally mutate another field than the result
+		if wrong := l.mutator.Renew(l.original(e, clients, m), withWrongResult(l, mt, m)); wrong != nil {
+			sendUnchanged(e, clients, wrong)
+			return
 		}
 	}
-	sendUnchanged(e, clients, m)
+	sendUnchanged(e, clients, cmp.Or(l.mutate(e, clients, m, seed/4), m))
+}
+
+// withWrongResult returns a copy of a reply with another result, or nil if m has no result.
+func withWrongResult(l *lane, mt *protocols.MessageType, m protocols.WireMessage) protocols.WireMessage {
+	if n := len(mt.Mutations); n > 0 { // by convention, the last declared mutation changes the result
+		return mt.Mutations[n-1].Apply(m, l.rand())
+	}
+	if c := mutation.Copy(mt, m); c != nil && mutation.ExtendResult(c) {
+		return c
+	}
+	return nil
 }

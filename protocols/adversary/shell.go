@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/mutation"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -62,13 +63,23 @@ type attackAdapter struct {
 	after, until time.Duration
 	newAttacker  func() attacker
 	lanes        map[int]*lane
+	accomplices  *mutation.Accomplices // nil unless the host shares keys between Byzantine nodes
 }
 
-var _ protocols.Adversary = (*attackAdapter)(nil)
+var (
+	_ protocols.Adversary = (*attackAdapter)(nil)
+	_ mutation.Colluder   = (*attackAdapter)(nil)
+)
+
+// Collude implements mutation.Colluder.
+func (s *attackAdapter) Collude(a *mutation.Accomplices) { s.accomplices = a }
 
 // Env implements protocols.Adversary. Each call starts a new incarnation of the lane.
 func (s *attackAdapter) Env(index int, inner protocols.Env) protocols.Env {
 	l := &lane{attackAdapter: s, root: inner, attacker: s.newAttacker(), envs: map[string]protocols.Env{inner.Path(): inner}}
+	if _, ok := l.attacker.(interface{ mutates() }); ok {
+		l.mutator = l.newMutator()
+	}
 	s.lanes[index] = l
 	return &env{Env: inner, lane: l}
 }
@@ -93,7 +104,15 @@ type lane struct {
 	attacker  attacker
 	ownEnv    protocols.Env            // timers and randomness of the adversary
 	envs      map[string]protocols.Env // the host's Env for each path
+	mutator   *mutation.Mutator        // nil unless the attacker mutates messages
 	startedAt protocols.Time
+}
+
+// sample offers a message as a source of values for mutants.
+func (l *lane) sample(m protocols.WireMessage) {
+	if l.mutator != nil {
+		l.mutator.Sample(m, l.rand())
+	}
 }
 
 func (l *lane) self() protocols.NodeID { return l.root.Self() }
@@ -148,6 +167,7 @@ type env struct {
 	protocols.Env
 	lane *lane
 	subs map[string]*env
+	auth protocols.Auth // the recording Auth, once it has been requested
 }
 
 var _ protocols.Tamper = (*env)(nil)
@@ -158,6 +178,7 @@ func (e *env) Send(to protocols.NodeID, m protocols.WireMessage) {
 		e.Env.Send(to, m)
 		return
 	}
+	e.lane.sample(m)
 	e.lane.attacker.send(e.lane, e.Env, protocols.Group{to}, m)
 }
 
@@ -167,6 +188,7 @@ func (e *env) Multicast(to protocols.Group, m protocols.WireMessage) {
 		e.Env.Multicast(to, m)
 		return
 	}
+	e.lane.sample(m)
 	e.lane.attacker.send(e.lane, e.Env, to, m)
 }
 
@@ -181,10 +203,17 @@ func (e *env) MulticastBad(to protocols.Group, m protocols.WireMessage, bad func
 
 // Auth implements protocols.Env.
 func (e *env) Auth() protocols.Auth {
-	if f, ok := e.lane.attacker.(*forger); ok {
-		return f.authHistory.wrapAuth(e.Env.Auth(), f.ownNode.isDeceived)
+	if e.lane.mutator == nil {
+		return e.Env.Auth()
 	}
-	return e.Env.Auth()
+	if e.auth == nil {
+		var credulous func() bool
+		if f, ok := e.lane.attacker.(*forger); ok {
+			credulous = func() bool { return f.ownNode.isDeceived() }
+		}
+		e.auth = e.lane.mutator.Watch(e.Env.Auth(), e.Path(), credulous)
+	}
+	return e.auth
 }
 
 // Emit implements protocols.Env. Under the attack "forge" it drops EventUnfit, which would make the host stop the node.
@@ -237,6 +266,7 @@ func (n *node) Receive(e *protocols.Envelope, m protocols.Message, v protocols.V
 		if d, ok := n.lane.attacker.(receiveFilter); ok && !d.accepts(n.lane, e.From) {
 			return
 		}
+		n.lane.sample(w)
 		n.lane.attacker.receive(n.lane, e, w)
 		if o, ok := n.lane.attacker.(*customAttacker); ok && o.ignores(e, w) {
 			return

@@ -15,7 +15,8 @@ type Auth struct {
 	charge         Charge
 	signatureCache *Known // signature cache; may be nil
 
-	surcharge Surcharge // may be nil
+	surcharge Surcharge        // may be nil
+	onVerdict func(valid bool) // may be nil
 }
 
 var _ protocols.Auth = (*Auth)(nil)
@@ -52,8 +53,22 @@ func (a *Auth) Sign(t protocols.Tag, d protocols.Digest) []byte {
 	return sig[:]
 }
 
+// Reporting makes the Auth report each result of VerifyPart to onVerdict, and returns the Auth.
+func (a *Auth) Reporting(onVerdict func(valid bool)) *Auth {
+	a.onVerdict = onVerdict
+	return a
+}
+
 // VerifyPart implements protocols.Auth.
 func (a *Auth) VerifyPart(p *protocols.Part, index, size int) bool {
+	valid := a.verifyPart(p, index, size)
+	if a.onVerdict != nil {
+		a.onVerdict(valid)
+	}
+	return valid
+}
+
+func (a *Auth) verifyPart(p *protocols.Part, index, size int) bool {
 	s := Scope{Use: PartUse, Path: p.Path, Type: p.Type}
 	switch p.Kind {
 	case protocols.PartMAC:

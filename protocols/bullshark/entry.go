@@ -53,9 +53,6 @@ func messageTypes() []protocols.MessageType {
 	type round = protocols.Round
 	type digest = protocols.Digest
 	header := kit.Once(kit.Message("HEADER", func(m *Header) (round, digest) { return m.roundAndDigest(1) },
-		kit.Mutation("round+1", func(m *Header) { m.Round++ }),
-		kit.Mutation("author+1", func(m *Header) { m.Author++ }),
-		kit.Mutation("no batches", func(m *Header) { m.Batches = nil }),
 		kit.Mutation("weak link", func(m *Header) { m.Late = []Link{{m.Round - 2, m.Author}} }),
 		kit.Mutation("first parents", func(m *Header) { m.Parents = []byte{0x07} }),
 		kit.Mutation("last parents", func(m *Header) { m.Parents = []byte{0x0e} }),
@@ -67,15 +64,12 @@ func messageTypes() []protocols.MessageType {
 			t.Digest(d)
 		}
 	}
-	cert := kit.Message("CERT", func(m *Cert) (round, digest) { return m.Header.roundAndDigest(3) },
-		kit.Mutation("round+1", func(m *Cert) { m.Header.Round++ }), kit.Mutation("no ACKs", func(m *Cert) { m.Acks = kit.Certificate{} }))
+	cert := kit.Message("CERT", func(m *Cert) (round, digest) { return m.Header.roundAndDigest(3) })
 	cert.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 		c := m.(*Cert)
 		return c.Acks.AppendParts(dst, e.Path, TagAck, c.Header.id(h))
 	}
-	batch := kit.Bulk(kit.WithBatch(kit.Message("BATCH", func(*Batch) (round, digest) { return round{}, digest{} },
-		kit.Mutation("drop request", func(m *Batch) { m.Requests = slots.Shorter(m.Requests) }),
-	), func(m *Batch) []protocols.Request { return m.Requests }))
+	batch := kit.Bulk(kit.WithBatch(kit.Message("BATCH", func(*Batch) (round, digest) { return round{}, digest{} }), func(m *Batch) []protocols.Request { return m.Requests }))
 	// The MAC covers only the number of requests. The batch digest in the author's header authenticates the content.
 	batch.Sealed = func(dst []byte, m protocols.WireMessage) []byte {
 		return binary.BigEndian.AppendUint32(dst, uint32(len(m.(*Batch).Requests)))
@@ -84,12 +78,9 @@ func messageTypes() []protocols.MessageType {
 		slots.Admitting(batch), header, cert,
 		kit.Once(kit.Message("ACK", func(m *Ack) (round, digest) {
 			return round{View: m.Round, Seq: uint64(uint32(m.Author)), Phase: 2}, m.ID
-		},
-			kit.Mutation("id", func(m *Ack) { m.ID[0] ^= 1 }))),
-		kit.Bulk(kit.Message("FETCH", func(m *Fetch) (round, digest) { return round{View: m.First, Phase: 4}, digest{} },
-			kit.Mutation("nothing", func(m *Fetch) { *m = Fetch{} }))),
-		kit.Bulk(kit.Message("VERTEX", func(m *Vertex) (round, digest) { return m.Cert.Header.roundAndDigest(4) },
-			kit.Mutation("no batches", func(m *Vertex) { m.Batches = nil }), kit.Mutation("round+1", func(m *Vertex) { m.Cert.Header.Round++ }))),
+		})),
+		kit.Bulk(kit.Message("FETCH", func(m *Fetch) (round, digest) { return round{View: m.First, Phase: 4}, digest{} })),
+		kit.Bulk(kit.Message("VERTEX", func(m *Vertex) (round, digest) { return m.Cert.Header.roundAndDigest(4) })),
 		kit.Record[Delivered]("delivered header"), kit.Record[Promise]("promise record"),
 	}
 	return slots.Asking(types, func(m *Header, _ int) []protocols.Question {

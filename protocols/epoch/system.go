@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -230,18 +229,6 @@ func messageTypes() []protocols.MessageType {
 		t.U64(h.Applied)
 		t.Digest(h.State)
 		t.Digest(h.Next)
-	}
-	mutation := func(name string, f func(h *Handover, r *rand.Rand)) protocols.Mutation {
-		return protocols.Mutation{Name: name, Apply: func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
-			h := *m.(*Handover)
-			f(&h, r)
-			return &h
-		}}
-	}
-	handover.Mutations = []protocols.Mutation{
-		mutation("applied+1", func(h *Handover, _ *rand.Rand) { h.Applied++ }),
-		mutation("state", func(h *Handover, r *rand.Rand) { h.State[r.IntN(len(h.State))] ^= 1 }),
-		mutation("next", func(h *Handover, r *rand.Rand) { h.Next[r.IntN(len(h.Next))] ^= 1 }),
 	}
 	// LINKS needs no MAC, because it is self-certifying. This lets it reach a replica whose key was replaced, which has
 	// no other way to learn of the replacement.

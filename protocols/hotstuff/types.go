@@ -52,21 +52,11 @@ func (k kind) messageTypes() []protocols.MessageType {
 	about := func(m *Propose) (round, digest) {
 		return round{View: m.Block.View, Phase: phasePropose}, m.Block.Parent
 	}
-	propose := kit.WithBatch(kit.Once(kit.Message("PROPOSE", about,
-		kit.Mutation("view+1", func(m *Propose) { m.Block.View++ }),
-		kit.Mutation("height+1", func(m *Propose) { m.Block.Height++ }),
-		kit.Mutation("drop request", func(m *Propose) { m.Block.Requests = slots.Shorter(m.Block.Requests) }),
-		kit.Mutation("no votes", func(m *Propose) { m.Votes = kit.Certificate{} }),
-		kit.Mutation("no TC", func(m *Propose) { m.TC = TC{} }),
-		kit.Mutation("TC+1", func(m *Propose) { m.TC.View++ }),
-	)), func(m *Propose) []protocols.Request { return m.Block.Requests })
+	propose := kit.WithBatch(kit.Once(kit.Message("PROPOSE", about)), func(m *Propose) []protocols.Request { return m.Block.Requests })
 	propose.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 		return m.(*Propose).parts(dst, h, e.Path)
 	}
-	forward := kit.WithBatch(kit.Message("FORWARD", func(m *Forward) (round, digest) { return about(&m.Propose) },
-		kit.Mutation("drop request", func(m *Forward) { m.Propose.Block.Requests = slots.Shorter(m.Propose.Block.Requests) }),
-		kit.Mutation("no votes", func(m *Forward) { m.Propose.Votes = kit.Certificate{} }),
-	), func(m *Forward) []protocols.Request { return m.Propose.Block.Requests })
+	forward := kit.WithBatch(kit.Message("FORWARD", func(m *Forward) (round, digest) { return about(&m.Propose) }), func(m *Forward) []protocols.Request { return m.Propose.Block.Requests })
 	forward.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 		return m.(*Forward).Propose.parts(dst, h, e.Path)
 	}
@@ -80,7 +70,7 @@ func (k kind) messageTypes() []protocols.MessageType {
 		var high digest
 		binary.BigEndian.PutUint64(high[:], m.High)
 		return round{View: m.View, Phase: phaseTimeout}, high
-	}, kit.Mutation("view+1", func(m *Timeout) { m.View++ }), kit.Mutation("high 0", func(m *Timeout) { m.High = 0 }))
+	})
 	// In Kauri, clients send only to the root. A proposal's requests are thus new to the other replicas, so their hosts
 	// verify the requests on receipt.
 	if k == kauriTree {
@@ -91,33 +81,20 @@ func (k kind) messageTypes() []protocols.MessageType {
 	}
 	credited := kit.Bulk(kit.Message("CREDITED-BLOCKS", func(m *CreditedBlocks) (round, digest) {
 		return round{Seq: uint64(len(m.Blocks.Blocks)), Phase: phaseRepair}, digest{}
-	},
-		kit.Mutation("no credits", func(m *CreditedBlocks) { m.Credits = nil }),
-		kit.Mutation("author+1", func(m *CreditedBlocks) {
-			if m.Credits = slices.Clone(m.Credits); len(m.Credits) > 0 {
-				m.Credits[0].Author++
-			}
-		})))
+	}))
 	credited.Since = 2
 	types := []protocols.MessageType{
 		propose, exposeToObservers(forward), exposeToObservers(timeout),
-		kit.Once(kit.Message("VOTE", func(m *Vote) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID },
-			kit.Mutation("view+1", func(m *Vote) { m.Block.View++ }), kit.Mutation("id", func(m *Vote) { m.Block.ID[0] ^= 1 }))),
-		exposeToObservers(kit.Message("AGGREGATE", func(m *Aggregate) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID },
-			kit.Mutation("id", func(m *Aggregate) { m.Block.ID[0] ^= 1 }), kit.Mutation("signers", func(m *Aggregate) { m.Votes.Signers = []byte{0x0f} }))),
+		kit.Once(kit.Message("VOTE", func(m *Vote) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID })),
+		exposeToObservers(kit.Message("AGGREGATE", func(m *Aggregate) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID })),
 		kit.Message("ADOPT", func(m *Adopt) (round, digest) { return round{Seq: m.Turn, Phase: phaseRepair}, digest{} }),
 		exposeToObservers(kit.Message("SYNC", func(m *Sync) (round, digest) {
 			return round{View: m.QC.Block.View, Seq: m.TC.View, Phase: phaseRepair}, m.QC.Block.ID
-		}, kit.Mutation("QC+1", func(m *Sync) { m.QC.Block.View++ }), kit.Mutation("TC+1", func(m *Sync) { m.TC.View++ }), kit.Mutation("no QC", func(m *Sync) { m.QC = QC{} }))),
+		})),
 		kit.Bulk(kit.Message("FETCH", func(m *Fetch) (round, digest) { return round{Seq: m.Above, Phase: phaseRepair}, m.ID })),
 		kit.Bulk(kit.Message("BLOCKS", func(m *Blocks) (round, digest) {
 			return round{Seq: uint64(len(m.Blocks)), Phase: phaseRepair}, digest{}
-		},
-			kit.Mutation("drop request", func(m *Blocks) {
-				if m.Blocks = slices.Clone(m.Blocks); len(m.Blocks) > 0 {
-					m.Blocks[0].Requests = slots.Shorter(m.Blocks[0].Requests)
-				}
-			}))),
+		})),
 		credited,
 		kit.Record[Block]("committed block"), kit.Record[Promise]("promise record"),
 		kit.Record[CreditedBlock]("credited block"), kit.Record[CreditedPromise]("credited promise record"),

@@ -84,8 +84,9 @@ func Record[M any, P messagePointer[M]](name string) protocols.MessageType {
 	}
 }
 
-// Mutation declares a way in which a Byzantine replica may falsify a message in "edgebft check". The callback receives
-// a shallow copy, so it must replace slices rather than write to them.
+// Mutation declares a way in which a Byzantine replica may falsify a message in "edgebft check", in addition to the
+// changes of single fields that it tries anyway. The callback receives a shallow copy, so it must replace slices rather
+// than write to them.
 func Mutation[M any, P messagePointer[M]](name string, change func(P)) protocols.Mutation {
 	return protocols.Mutation{Name: name, Apply: func(m protocols.WireMessage, _ *rand.Rand) protocols.WireMessage {
 		c := *m.(P)
@@ -106,23 +107,15 @@ func StatusQuestion(s Status) protocols.Question {
 func sharedTypes() []protocols.MessageType {
 	type round = protocols.Round
 	type digest = protocols.Digest
-	checkpoint := Message("CHECKPOINT", func(m *slots.Mark) (round, digest) { return round{Seq: m.Slot}, m.Digest },
-		Mutation("slot*2", func(m *slots.Mark) { m.Slot *= 2 }),
-		Mutation("digest", func(m *slots.Mark) { m.Digest[0] ^= 1 }),
-		Mutation("no note", func(m *slots.Mark) { m.Note = nil }))
+	checkpoint := Message("CHECKPOINT", func(m *slots.Mark) (round, digest) { return round{Seq: m.Slot}, m.Digest })
 	checkpoint.Questions = func(m protocols.WireMessage, _ int) []protocols.Question {
 		return []protocols.Question{{Message: &smr.FetchState{Slot: m.(*slots.Mark).Slot}, Outer: true}}
 	}
 	status := Message("STATUS",
 		func(m *slots.Status) (round, digest) { return round{View: m.Position, Seq: m.Decided}, digest{} },
-		Mutation("position 0", func(m *slots.Status) { m.Position = 0 }),
-		Mutation("position far", func(m *slots.Status) { m.Position = 1 << 60 }),
-		Mutation("decided 0", func(m *slots.Status) { m.Decided = 0 }),
-		Mutation("decided far", func(m *slots.Status) { m.Decided = 1 << 60 }),
 		Mutation("learns", func(m *slots.Status) { m.Learns, m.Urges = true, true }))
 	reminder := Message("REMINDER",
-		func(m *slots.Reminder) (round, digest) { return round{Seq: m.Request.Timestamp}, digest{} },
-		Mutation("timestamp+1", func(m *slots.Reminder) { m.Request = *m.Request.Clone(); m.Request.Timestamp++ }))
+		func(m *slots.Reminder) (round, digest) { return round{Seq: m.Request.Timestamp}, digest{} })
 	return []protocols.MessageType{
 		checkpoint, status, Bulk(reminder),
 		Record[slots.Stable]("stable record"),

@@ -11,9 +11,10 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Attacks returns the PBFT-specific attacks of a Byzantine replica. Unlike the generic mutations, their messages are
-// well formed, carry valid digests and are consistent with the observed traffic, so only the protocol's rules can
-// defeat them. To equivocate about a slot or a view, the attacker splits the other replicas into two groups and sends
+// Attacks returns the PBFT-specific attacks of a Byzantine replica. Their messages are well formed, carry valid digests
+// and are consistent with the observed traffic, so only the protocol's rules can defeat them.
+//
+// To equivocate about a slot or a view, the attacker splits the other replicas into two groups and sends
 // each group a consistent set of messages.
 func Attacks() []protocols.Attack {
 	list := []struct {

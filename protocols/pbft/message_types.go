@@ -55,21 +55,6 @@ func MessageTypes() []protocols.MessageType {
 				protocols.TraceRequest(&p.Requests[i], t)
 			}
 		},
-		newMutation("view+1", func(p *PrePrepare, _ *rand.Rand) { p.View++ }),
-		newMutation("view-1", func(p *PrePrepare, _ *rand.Rand) { p.View-- }),
-		newMutation("sequence+1", func(p *PrePrepare, _ *rand.Rand) { p.Seq++ }),
-		newMutation("sequence-1", func(p *PrePrepare, _ *rand.Rand) { p.Seq-- }),
-		newMutation("digest", func(p *PrePrepare, r *rand.Rand) { p.Digest = randomDigest(r) }),
-		newMutation("drop request", func(p *PrePrepare, _ *rand.Rand) {
-			p.Requests = p.Requests[:max(len(p.Requests)-1, 0)]
-			p.Digest = fakeBatchDigest(p.Requests)
-		}),
-		newMutation("repeat request", func(p *PrePrepare, _ *rand.Rand) {
-			if len(p.Requests) > 0 {
-				p.Requests = append(append([]protocols.Request(nil), p.Requests...), p.Requests[0])
-				p.Digest = fakeBatchDigest(p.Requests)
-			}
-		}),
 	)
 	// As in the paper, the MAC covers only the header, whose digest binds the batch.
 	prePrepare.Sealed = func(dst []byte, m wire) []byte {
@@ -93,54 +78,24 @@ func MessageTypes() []protocols.MessageType {
 				p := m.(*Prepare)
 				return protocols.Round{View: p.View, Seq: p.Seq, Phase: phasePrepare}
 			},
-			func(m wire, t trace) { p := m.(*Prepare); vote(t, p.View, p.Seq, p.Digest) },
-			newMutation("view+1", func(p *Prepare, _ *rand.Rand) { p.View++ }),
-			newMutation("view-1", func(p *Prepare, _ *rand.Rand) { p.View-- }),
-			newMutation("sequence+1", func(p *Prepare, _ *rand.Rand) { p.Seq++ }),
-			newMutation("sequence-1", func(p *Prepare, _ *rand.Rand) { p.Seq-- }),
-			newMutation("digest", func(p *Prepare, r *rand.Rand) { p.Digest = randomDigest(r) })),
+			func(m wire, t trace) { p := m.(*Prepare); vote(t, p.View, p.Seq, p.Digest) }),
 		order(TagCommit, "COMMIT", func() wire { return new(Commit) },
 			func(m wire) protocols.Round {
 				p := m.(*Commit)
 				return protocols.Round{View: p.View, Seq: p.Seq, Phase: phaseCommit}
 			},
-			func(m wire, t trace) { p := m.(*Commit); vote(t, p.View, p.Seq, p.Digest) },
-			newMutation("view+1", func(p *Commit, _ *rand.Rand) { p.View++ }),
-			newMutation("view-1", func(p *Commit, _ *rand.Rand) { p.View-- }),
-			newMutation("sequence+1", func(p *Commit, _ *rand.Rand) { p.Seq++ }),
-			newMutation("sequence-1", func(p *Commit, _ *rand.Rand) { p.Seq-- }),
-			newMutation("digest", func(p *Commit, r *rand.Rand) { p.Digest = randomDigest(r) })),
+			func(m wire, t trace) { p := m.(*Commit); vote(t, p.View, p.Seq, p.Digest) }),
 		order(TagCheckpoint, "CHECKPOINT", func() wire { return new(Checkpoint) },
 			func(m wire) protocols.Round {
 				return protocols.Round{Seq: m.(*Checkpoint).Seq, Phase: phaseCheckpoint}
 			},
-			func(m wire, t trace) { c := m.(*Checkpoint); vote(t, 0, c.Seq, c.Digest) },
-			newMutation("sequence+interval", func(c *Checkpoint, _ *rand.Rand) { c.Seq *= 2 }),
-			newMutation("digest", func(c *Checkpoint, r *rand.Rand) { c.Digest = randomDigest(r) })),
+			func(m wire, t trace) { c := m.(*Checkpoint); vote(t, 0, c.Seq, c.Digest) }),
 		order(TagViewChange, "VIEW-CHANGE", func() wire { return new(ViewChange) },
 			func(m wire) protocols.Round {
 				v := m.(*ViewChange)
 				return protocols.Round{View: v.View, Seq: v.Stable, Phase: phaseViewChange}
 			},
 			func(m wire, t trace) { traceViewChange(m.(*ViewChange), t) },
-			newMutation("view+1", func(v *ViewChange, _ *rand.Rand) { v.View++ }),
-			newMutation("view-1", func(v *ViewChange, _ *rand.Rand) { v.View-- }),
-			newMutation("life+1", func(v *ViewChange, _ *rand.Rand) { v.Life++ }),
-			newMutation("empty P", func(v *ViewChange, _ *rand.Rand) { v.Prepared = nil }),
-			newMutation("empty Q", func(v *ViewChange, _ *rand.Rand) { v.PrePrepared = nil }),
-			newMutation("empty C", func(v *ViewChange, _ *rand.Rand) { v.Checkpoints = v.Checkpoints[:min(1, len(v.Checkpoints))] }),
-			newMutation("P digest", func(v *ViewChange, r *rand.Rand) {
-				v.Prepared = append([]Entry(nil), v.Prepared...)
-				for i := range v.Prepared {
-					v.Prepared[i].Digest = randomDigest(r)
-				}
-			}),
-			newMutation("P view", func(v *ViewChange, _ *rand.Rand) {
-				v.Prepared = append([]Entry(nil), v.Prepared...)
-				for i := range v.Prepared {
-					v.Prepared[i].View = v.View - 1
-				}
-			}),
 			newMutation("P and Q view", func(v *ViewChange, _ *rand.Rand) {
 				later := func(list []Entry) []Entry {
 					list = append([]Entry(nil), list...)
@@ -161,31 +116,12 @@ func MessageTypes() []protocols.MessageType {
 			func(m wire, t trace) {
 				a := m.(*ViewChangeAck)
 				vote(t, a.View, uint64(uint32(a.Replica)), a.Digest)
-			},
-			newMutation("digest", func(a *ViewChangeAck, r *rand.Rand) { a.Digest = randomDigest(r) })),
+			}),
 		order(TagNewView, "NEW-VIEW", func() wire { return new(NewView) },
 			func(m wire) protocols.Round {
 				return protocols.Round{View: m.(*NewView).View, Phase: phaseNewView}
 			},
-			func(m wire, t trace) { traceNewView(m.(*NewView), t) },
-			newMutation("view+1", func(v *NewView, _ *rand.Rand) { v.View++ }),
-			// 28 is a multiple of 4 and 7, so in clusters of those sizes the sender is also the primary of the altered
-			// view.
-			newMutation("view+28", func(v *NewView, _ *rand.Rand) { v.View += 28 }),
-			newMutation("empty X", func(v *NewView, _ *rand.Rand) { v.Chosen = nil }),
-			newMutation("X null", func(v *NewView, _ *rand.Rand) {
-				v.Chosen = append([]Chosen(nil), v.Chosen...)
-				for i := range v.Chosen {
-					v.Chosen[i].Digest = protocols.Digest{}
-				}
-			}),
-			newMutation("X digest", func(v *NewView, r *rand.Rand) {
-				v.Chosen = append([]Chosen(nil), v.Chosen...)
-				if len(v.Chosen) > 0 {
-					v.Chosen[r.IntN(len(v.Chosen))].Digest = randomDigest(r)
-				}
-			}),
-			newMutation("drop V", func(v *NewView, _ *rand.Rand) { v.ViewChanges = v.ViewChanges[:max(len(v.ViewChanges)-1, 0)] })),
+			func(m wire, t trace) { traceNewView(m.(*NewView), t) }),
 		order(TagStatus, "STATUS", func() wire { return new(Status) },
 			func(m wire) protocols.Round {
 				s := m.(*Status)
@@ -197,11 +133,7 @@ func MessageTypes() []protocols.MessageType {
 				t.U64(s.Stable<<1 | uint64(boolByte(s.Active)))
 				t.U64(uint64(s.Life))
 				t.U64(s.Since)
-			},
-			newMutation("view+1", func(s *Status, _ *rand.Rand) { s.View++ }),
-			newMutation("active", func(s *Status, _ *rand.Rand) { s.Active = !s.Active }),
-			newMutation("delivered 0", func(s *Status, _ *rand.Rand) { s.Delivered = 0 }),
-			newMutation("life+1", func(s *Status, _ *rand.Rand) { s.Life++ })),
+			}),
 		bulk(order(TagFetchBatch, "FETCH", func() wire { return new(FetchBatch) }, nil,
 			func(m wire, t trace) { t.Digest(m.(*FetchBatch).Digest) })),
 		bulk(order(TagBatch, "BATCH", func() wire { return new(Batch) }, nil,
@@ -219,17 +151,13 @@ func MessageTypes() []protocols.MessageType {
 		bulk(order(TagViewChangeCopy, "VIEW-CHANGE-COPY", func() wire { return new(ViewChangeCopy) }, nil,
 			func(m wire, t trace) { traceViewChange(&m.(*ViewChangeCopy).ViewChange, t) })),
 		order(TagQueryStable, "QUERY-STABLE", func() wire { return new(QueryStable) }, nil,
-			func(m wire, t trace) { t.U64(uint64(m.(*QueryStable).Life)) },
-			newMutation("life+1", func(q *QueryStable, _ *rand.Rand) { q.Life++ })),
+			func(m wire, t trace) { t.U64(uint64(m.(*QueryStable).Life)) }),
 		order(TagReplyStable, "REPLY-STABLE", func() wire { return new(ReplyStable) }, nil,
 			func(m wire, t trace) {
 				r := m.(*ReplyStable)
 				t.U64(uint64(r.Life))
 				t.U64(r.Reached)
-			},
-			newMutation("reached 0", func(r *ReplyStable, _ *rand.Rand) { r.Reached = 0 }),
-			newMutation("reached far", func(r *ReplyStable, _ *rand.Rand) { r.Reached = 1 << 63 }),
-			newMutation("reached end", func(r *ReplyStable, _ *rand.Rand) { r.Reached = ^uint64(0) })),
+			}),
 		record(TagPrepared, "prepared record", func() wire { return new(PreparedRecord) }),
 		record(TagCommitted, "committed record", func() wire { return new(CommittedRecord) }),
 		record(TagBody, "body record", func() wire { return new(BodyRecord) }),
@@ -258,17 +186,6 @@ func randomDigest(r *rand.Rand) protocols.Digest {
 	var d protocols.Digest
 	for i := range d {
 		d[i] = byte(r.Uint32())
-	}
-	return d
-}
-
-// fakeBatchDigest returns a new digest for a mutated batch. Mutations have no hasher, so receivers will reject the
-// digest. Equivocation with valid digests is left to the attacks, which can hash through their Env.
-func fakeBatchDigest(batch []protocols.Request) protocols.Digest {
-	var d protocols.Digest
-	for i := range batch {
-		k := batch[i].Key()
-		d[i%len(d)] ^= byte(k.Timestamp) + byte(k.Client) + 1
 	}
 	return d
 }

@@ -42,10 +42,7 @@ func (m *packedPrePrepare) Unpack() protocols.WireMessage {
 // withPackedPrePrepare appends the type of packedPrePrepare.
 func withPackedPrePrepare(types []protocols.MessageType) []protocols.MessageType {
 	type wire = protocols.WireMessage
-	t := edge.Variant(types, func() wire { return new(packedPrePrepare) }, func(m wire) edge.Packed {
-		p := m.(*PrePrepare)
-		return &packedPrePrepare{p.View, p.Seq, p.Digest, p.Requests}
-	})
+	t := edge.Variant(types, func() wire { return new(packedPrePrepare) })
 	parts := t.Parts
 	t.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
 		all := parts(dst, h, e, m)

@@ -3,7 +3,6 @@
 package prime
 
 import (
-	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -67,22 +66,15 @@ func messageTypes() []protocols.MessageType {
 	named := func(n Name) round { return round{View: n.Era<<14 | uint64(n.Origin)&(1<<14-1), Seq: n.Seq, Phase: 6} }
 	types := append(
 		phases.MessageTypes("VIEW-CHANGE"),
-		slots.Admitting(kit.WithBatch(kit.Once(kit.Message("PO-REQUEST", func(m *PORequest) (round, digest) { return named(m.Name), digest{} },
-			kit.Mutation("seq+1", func(m *PORequest) { m.Name.Seq++ }), kit.Mutation("drop request", func(m *PORequest) { m.Requests = slots.Shorter(m.Requests) }),
-		)), func(m *PORequest) []protocols.Request { return m.Requests })),
-		kit.Once(kit.Message("PO-ACK", func(m *POAck) (round, digest) { return named(m.Name), m.Digest },
-			kit.Mutation("origin+1", func(m *POAck) { m.Name.Origin++ }), kit.Mutation("digest", func(m *POAck) { m.Digest[0] ^= 1 }))),
-		exposeToObservers(kit.Message("PO-SUMMARY", func(m *Summary) (round, digest) { return round{View: m.Era, Seq: m.progressRank(), Phase: 7}, digest{} },
-			kit.Mutation("short", func(m *Summary) { m.Seqs = nil }), kit.Mutation("renew", func(m *Summary) { m.Renew = true }))),
-		kit.Message("SUMMARY-MATRIX", func(m *Matrix) (round, digest) { return round{Seq: uint64(len(m.Rows)), Phase: 7}, digest{} },
-			kit.Mutation("twice", func(m *Matrix) { m.Rows = slices.Concat(m.Rows, m.Rows) })),
-		kit.Bulk(kit.Message("FETCH", func(m *Fetch) (round, digest) { return round{View: m.Era, Phase: 8}, digest{} },
-			kit.Mutation("short", func(m *Fetch) { m.Seqs = nil }))),
-		exposeToObservers(kit.Bulk(kit.Message("PREORDERED", func(m *Preordered) (round, digest) { return named(m.Name), digest{} },
-			kit.Mutation("seq+1", func(m *Preordered) { m.Name.Seq++ }), kit.Mutation("drop request", func(m *Preordered) { m.Requests = slots.Shorter(m.Requests) })))),
+		slots.Admitting(kit.WithBatch(kit.Once(kit.Message("PO-REQUEST", func(m *PORequest) (round, digest) { return named(m.Name), digest{} })), func(m *PORequest) []protocols.Request { return m.Requests })),
+		kit.Once(kit.Message("PO-ACK", func(m *POAck) (round, digest) { return named(m.Name), m.Digest })),
+		exposeToObservers(kit.Message("PO-SUMMARY", func(m *Summary) (round, digest) { return round{View: m.Era, Seq: m.progressRank(), Phase: 7}, digest{} })),
+		kit.Message("SUMMARY-MATRIX", func(m *Matrix) (round, digest) { return round{Seq: uint64(len(m.Rows)), Phase: 7}, digest{} }),
+		kit.Bulk(kit.Message("FETCH", func(m *Fetch) (round, digest) { return round{View: m.Era, Phase: 8}, digest{} })),
+		exposeToObservers(kit.Bulk(kit.Message("PREORDERED", func(m *Preordered) (round, digest) { return named(m.Name), digest{} }))),
 		kit.Message("PING", func(m *Ping) (round, digest) { return round{View: m.View, Phase: 8}, digest{} },
 			kit.Mutation("accuse", func(m *Ping) { m.Worst, m.Allowed = unknownDuration, 0 }), kit.Mutation("excuse", func(m *Ping) { m.Worst, m.Allowed = 0, unknownDuration })),
-		kit.Message("PONG", func(*Pong) (round, digest) { return round{Phase: 8}, digest{} }, kit.Mutation("early", func(m *Pong) { m.At = 0 })),
+		kit.Message("PONG", func(*Pong) (round, digest) { return round{Phase: 8}, digest{} }),
 		kit.Record[Kept]("kept batches"),
 	)
 	return slots.Asking(types, func(m *PORequest, n int) []protocols.Question {

@@ -25,8 +25,6 @@ package raft
 //msgp:replace protocols.Digest with:[32]byte
 
 import (
-	"math/rand/v2"
-
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/internal/consensus/vouch"
 	"github.com/edgebft/edgebft/protocols"
@@ -264,11 +262,6 @@ func Messages() *protocols.MessageTable {
 				x.t.U64(uint64(e.Kind)<<32 | uint64(len(e.Data)))
 			}
 		})
-	appended.Mutations = []protocols.Mutation{{Name: "commit+1", Apply: func(m protocols.WireMessage, _ *rand.Rand) protocols.WireMessage {
-		c := *m.(*Append)
-		c.Commit++
-		return &c
-	}}}
 	return protocols.NewMessageTable(plain, []protocols.MessageType{
 		order(TagRequestVote, "REQUEST-VOTE", func() protocols.WireMessage { return new(RequestVote) },
 			func(m protocols.WireMessage) protocols.Round {

@@ -15,7 +15,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -164,13 +163,6 @@ func DecodeCertificate(b []byte) (Certificate, error) {
 // certifyType returns the message table entry of CERTIFY. The message needs no MAC, because admission verifies the
 // signature that it carries for the certificate.
 func certifyType() protocols.MessageType {
-	change := func(name string, f func(*Certify, *rand.Rand)) protocols.Mutation {
-		return protocols.Mutation{Name: name, Apply: func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
-			c := *m.(*Certify)
-			f(&c, r)
-			return &c
-		}}
-	}
 	return protocols.MessageType{
 		Tag: TagCertify, Name: "CERTIFY", Class: protocols.ClassBulk, Seal: protocols.SealNone,
 		New: func() protocols.WireMessage { return new(Certify) },
@@ -189,15 +181,6 @@ func certifyType() protocols.MessageType {
 			t.Digest(c.Block)
 			t.Digest(c.Root)
 			t.Digest(c.State)
-		},
-		// Each mutation invalidates the signature, so receivers reject the message unless the adversary signs it again.
-		Mutations: []protocols.Mutation{
-			change("applied+1", func(c *Certify, _ *rand.Rand) { c.Applied++ }),
-			change("applied*2", func(c *Certify, _ *rand.Rand) { c.Applied *= 2 }),
-			change("block", func(c *Certify, r *rand.Rand) { c.Block[r.IntN(len(c.Block))] ^= 1 }),
-			change("root", func(c *Certify, r *rand.Rand) { c.Root[r.IntN(len(c.Root))] ^= 1 }),
-			change("state", func(c *Certify, r *rand.Rand) { c.State[r.IntN(len(c.State))] ^= 1 }),
-			change("signature", func(c *Certify, _ *rand.Rand) { c.Signature = make([]byte, protocols.SignatureSize) }),
 		},
 	}
 }

@@ -19,7 +19,6 @@ package smr
 //msgp:replace protocols.NodeID with:int32
 
 import (
-	"math/rand/v2"
 	"slices"
 
 	"github.com/edgebft/edgebft/internal/consensus/budget"
@@ -174,11 +173,6 @@ func NotaryMessageTypes() []protocols.MessageType {
 			Round: func(m protocols.WireMessage) protocols.Round {
 				return protocols.Round{View: m.(*Confirm).Term, Seq: m.(*Confirm).Position}
 			},
-			Mutations: []protocols.Mutation{{Name: "position+1", Apply: func(m protocols.WireMessage, _ *rand.Rand) protocols.WireMessage {
-				c := *m.(*Confirm)
-				c.Position++
-				return &c
-			}}},
 		},
 		protocols.MessageType{
 			Tag: tagBlocks, Name: "blocks record", Class: protocols.ClassBulk, Record: true,
@@ -214,14 +208,6 @@ func MessageTypes() []protocols.MessageType {
 				t.U64(uint64(s.Chunk)<<32 | uint64(s.Chunks))
 				t.U64(uint64(len(s.Data)))
 			},
-			Mutations: []protocols.Mutation{{Name: "data", Apply: func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
-				c := *m.(*StateChunk)
-				c.Data = append([]byte(nil), c.Data...)
-				if len(c.Data) > 0 {
-					c.Data[r.IntN(len(c.Data))] ^= 1
-				}
-				return &c
-			}}},
 		},
 		{
 			Tag: TagFetchBlock, Name: "FETCH-BLOCK", Class: protocols.ClassBulk, Seal: protocols.SealMAC,
@@ -244,16 +230,6 @@ func MessageTypes() []protocols.MessageType {
 				t.U64(b.Certificate.Applied)
 				t.U64(uint64(b.From)<<32 | uint64(len(b.Requests)))
 			},
-			Mutations: []protocols.Mutation{{Name: "operation", Apply: func(m protocols.WireMessage, _ *rand.Rand) protocols.WireMessage {
-				b := *m.(*Block)
-				if len(b.Requests) > 0 {
-					b.Requests = slices.Clone(b.Requests)
-					r := b.Requests[0].Clone()
-					r.Op = append(slices.Clone(r.Op), 1)
-					b.Requests[0] = *r
-				}
-				return &b
-			}}},
 		},
 		StateRecordTypes()[0],
 		StateRecordTypes()[1],

@@ -49,23 +49,14 @@ func messageTypes() []protocols.MessageType {
 	value := func(c *Certified) (round, digest) { return round{View: c.Round, Seq: c.Height, Phase: 4}, digest{} }
 	proposal := kit.WithBatch(kit.Once(kit.Message("PROPOSAL",
 		func(m *Proposal) (round, digest) { return round{View: m.Round, Seq: m.Height, Phase: 1}, digest{} },
-		kit.Mutation("round+4", func(m *Proposal) { m.Round += 4 }),
-		kit.Mutation("drop request", func(m *Proposal) { m.Requests = slots.Shorter(m.Requests) }),
-		kit.Mutation("valid+1", func(m *Proposal) { m.Valid++ }),
-		kit.Mutation("new", func(m *Proposal) { m.Valid = 0 }),
 	)), func(m *Proposal) []protocols.Request { return m.Requests })
 	proposal.Seal = protocols.SealSignature
 	types := []protocols.MessageType{
 		proposal,
-		kit.Once(kit.Message("PREVOTE", func(m *Prevote) (round, digest) { return vote(&m.Vote, 2) },
-			kit.Mutation("round+1", func(m *Prevote) { m.Vote.Round++ }), kit.Mutation("nil", func(m *Prevote) { m.Vote.ID = digest{} }))),
-		kit.Once(kit.Message("PRECOMMIT", func(m *Precommit) (round, digest) { return vote(&m.Vote, 3) },
-			kit.Mutation("height+2", func(m *Precommit) { m.Vote.Height += 2 }), kit.Mutation("nil", func(m *Precommit) { m.Vote.ID = digest{} }))),
-		kit.Message("POLKA", func(m *Polka) (round, digest) { return value(&m.Value) },
-			kit.Mutation("round+1", func(m *Polka) { m.Value.Round++ })),
-		kit.Message("DECISION", func(m *Decision) (round, digest) { return value(&m.Value) },
-			kit.Mutation("height+1", func(m *Decision) { m.Value.Height++ }),
-			kit.Mutation("drop request", func(m *Decision) { m.Value.Requests = slots.Shorter(m.Value.Requests) })),
+		kit.Once(kit.Message("PREVOTE", func(m *Prevote) (round, digest) { return vote(&m.Vote, 2) })),
+		kit.Once(kit.Message("PRECOMMIT", func(m *Precommit) (round, digest) { return vote(&m.Vote, 3) })),
+		kit.Message("POLKA", func(m *Polka) (round, digest) { return value(&m.Value) }),
+		kit.Message("DECISION", func(m *Decision) (round, digest) { return value(&m.Value) }),
 		kit.Record[Promise]("promise record"),
 	}
 	return slots.Asking(types, func(m *Precommit, _ int) []protocols.Question { return slots.SlotQuestions(m.Vote.Height) })

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/consensus/mutation"
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/kv"
@@ -653,14 +654,23 @@ func (x *junkClient) Timeout(protocols.Timer) {}
 // Invoke implements protocols.Client.
 func (x *junkClient) Invoke(id uint64, _ []byte) {
 	r := rand.New(rand.NewPCG(x.seed, 2))
+	mutator := mutation.New(x.table, x.cfg.Replicas, &mutation.Accomplices{
+		Nodes: protocols.Group{x.env.Self()}, Auth: func(protocols.NodeID, string) protocols.Auth { return x.env.Auth() },
+	})
 	for _, mt := range x.table.Types() {
 		if mt.Record {
 			continue
 		}
 		m := mt.New()
 		x.env.Multicast(x.cfg.Replicas, m)
-		for _, mutation := range mt.Mutations {
-			x.env.Multicast(x.cfg.Replicas, mutation.Apply(mt.New(), r))
+		for _, declared := range mt.Mutations {
+			x.env.Multicast(x.cfg.Replicas, declared.Apply(mt.New(), r))
+		}
+		original := mutation.Original{Message: m, From: x.env.Self(), To: x.cfg.Replicas, Hasher: x.env.Auth()}
+		for range 4 {
+			if mutant := mutator.Mutate(original, mutation.Any, r.Uint64()); mutant != nil {
+				x.env.Multicast(x.cfg.Replicas, mutant)
+			}
 		}
 	}
 	x.env.Complete(protocols.Completion{ID: id})

@@ -3,9 +3,6 @@
 package gateway
 
 import (
-	"math/rand/v2"
-	"slices"
-
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -79,31 +76,16 @@ func (*Inclusion) Tag() protocols.Tag { return TagInclusion }
 
 // Messages returns the message types of devices and gateways, to be combined with the protocol's message types.
 func Messages() []protocols.MessageType {
-	kind := func(tag protocols.Tag, name string, make func() protocols.WireMessage, number func(protocols.WireMessage) uint64, mutations ...protocols.Mutation) protocols.MessageType {
+	kind := func(tag protocols.Tag, name string, make func() protocols.WireMessage, number func(protocols.WireMessage) uint64) protocols.MessageType {
 		return protocols.MessageType{
-			Tag: tag, Name: name, Class: protocols.ClassClient, Seal: protocols.SealMAC, New: make, Mutations: mutations,
+			Tag: tag, Name: name, Class: protocols.ClassClient, Seal: protocols.SealMAC, New: make,
 			Round: func(m protocols.WireMessage) protocols.Round { return protocols.Round{Seq: number(m)} },
 		}
 	}
 	return []protocols.MessageType{
 		kind(TagSubmit, "DEVICE-SUBMIT", func() protocols.WireMessage { return new(Submit) }, func(m protocols.WireMessage) uint64 { return m.(*Submit).Number }),
 		kind(TagLookup, "DEVICE-LOOKUP", func() protocols.WireMessage { return new(Lookup) }, func(m protocols.WireMessage) uint64 { return m.(*Lookup).Number }),
-		kind(TagAnswer, "DEVICE-ANSWER", func() protocols.WireMessage { return new(Answer) }, func(m protocols.WireMessage) uint64 { return m.(*Answer).Number },
-			protocols.Mutation{Name: "result", Apply: func(m protocols.WireMessage, _ *rand.Rand) protocols.WireMessage {
-				c := *m.(*Answer)
-				c.Result = append(slices.Clone(c.Result), 0xFF)
-				return &c
-			}}),
-		kind(TagInclusion, "DEVICE-INCLUSION", func() protocols.WireMessage { return new(Inclusion) }, func(m protocols.WireMessage) uint64 { return m.(*Inclusion).Number },
-			protocols.Mutation{Name: "path", Apply: func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
-				c := *m.(*Inclusion)
-				c.Path = slices.Clone(c.Path)
-				if len(c.Path) == 0 { // a single reading has no path to corrupt
-					c.Slot ^= 1
-					return &c
-				}
-				c.Path[r.IntN(len(c.Path))] ^= 1
-				return &c
-			}}),
+		kind(TagAnswer, "DEVICE-ANSWER", func() protocols.WireMessage { return new(Answer) }, func(m protocols.WireMessage) uint64 { return m.(*Answer).Number }),
+		kind(TagInclusion, "DEVICE-INCLUSION", func() protocols.WireMessage { return new(Inclusion) }, func(m protocols.WireMessage) uint64 { return m.(*Inclusion).Number }),
 	}
 }

@@ -56,6 +56,7 @@ matrix:
     flood: {adversaries: [{nodes: [3], attack: flood}]}
     twins: {adversaries: [{nodes: [0], attack: twins}]}
     questions: {adversaries: [{nodes: [3], attack: questions}]}
+    alter: {adversaries: [{nodes: [0], attack: alter}]}
   seed: {count: 7}
 profiles:
   quick: {matrix.seed: {count: 1}}

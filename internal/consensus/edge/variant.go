@@ -3,7 +3,6 @@
 package edge
 
 import (
-	"math/rand/v2"
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -16,12 +15,9 @@ type Packed interface {
 	Unpack() protocols.WireMessage
 }
 
-// Variant returns the message type of a packed message. The result inherits its class, seal, checks and mutations from
-// the type of the unpacked message. The first argument must include that type. The function pack is the inverse of
-// Unpack.
-func Variant(
-	types []protocols.MessageType, empty func() protocols.WireMessage, pack func(protocols.WireMessage) Packed,
-) protocols.MessageType {
+// Variant returns the message type of a packed message. The result inherits its class, seal and checks from the type of
+// the unpacked message. The first argument must include that type.
+func Variant(types []protocols.MessageType, empty func() protocols.WireMessage) protocols.MessageType {
 	type wire = protocols.WireMessage
 	unpack := func(m wire) wire { return m.(Packed).Unpack() }
 	tag := unpack(empty()).Tag()
@@ -45,10 +41,6 @@ func Variant(
 	}
 	if base.Questions != nil {
 		t.Questions = func(m wire, n int) []protocols.Question { return base.Questions(unpack(m), n) }
-	}
-	for _, x := range base.Mutations {
-		apply := func(m wire, r *rand.Rand) wire { return pack(x.Apply(unpack(m), r)) }
-		t.Mutations = append(t.Mutations, protocols.Mutation{Name: x.Name, Apply: apply})
 	}
 	return t
 }

@@ -9,9 +9,6 @@ package probe
 //msgp:limit arrays:65536 maps:0
 
 import (
-	"math"
-	"math/rand/v2"
-
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -37,8 +34,5 @@ func EchoType() protocols.MessageType {
 	return protocols.MessageType{
 		Tag: TagEcho, Name: "ECHO", Class: protocols.ClassOrder, Seal: protocols.SealMAC, Since: wireVersion,
 		New: func() protocols.WireMessage { return new(Echo) },
-		Mutations: []protocols.Mutation{{Name: "endless trip", Apply: func(m protocols.WireMessage, _ *rand.Rand) protocols.WireMessage {
-			return &Echo{Round: m.(*Echo).Round, Trip: math.MaxInt64}
-		}}},
 	}
 }

@@ -13,8 +13,6 @@ package probe
 //msgp:replace protocols.NodeID with:int32
 
 import (
-	"math/rand/v2"
-
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -96,10 +94,6 @@ func MessageTypes() []protocols.MessageType {
 			Tag: TagBusy, Name: "BUSY", Class: protocols.ClassClient, Seal: protocols.SealMAC, Since: wireVersion,
 			New:   func() protocols.WireMessage { return new(Busy) },
 			Round: func(m protocols.WireMessage) protocols.Round { return protocols.Round{Seq: m.(*Busy).Timestamp} },
-			Mutations: []protocols.Mutation{{Name: "flags", Apply: func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
-				b := m.(*Busy)
-				return &Busy{Timestamp: b.Timestamp, Round: b.Round, Stalled: !b.Stalled, Final: !b.Final, Held: !b.Held, Leads: r.IntN(2) == 0, Full: r.IntN(2) == 0}
-			}}},
 		},
 	}
 }

@@ -32,32 +32,24 @@ func MessageTypes(merge string) []protocols.MessageType {
 	vote := func(v *Vote, phase uint8) (round, digest) {
 		return round{View: v.Round, Seq: v.Slot, Phase: phase}, v.ID
 	}
-	commit := kit.Once(kit.Message("COMMIT", func(m *Commit) (round, digest) { return vote(&m.Vote, 3) },
-		kit.Mutation("id", func(m *Commit) { m.Vote.ID[0] ^= 1 }), kit.Mutation("slot+2", func(m *Commit) { m.Vote.Slot += 2 })))
+	commit := kit.Once(kit.Message("COMMIT", func(m *Commit) (round, digest) { return vote(&m.Vote, 3) }))
 	commit.Questions = func(m protocols.WireMessage, _ int) []protocols.Question {
 		return slots.SlotQuestions(m.(*Commit).Vote.Slot)
 	}
 	return []protocols.MessageType{
 		kit.WithBatch(kit.Once(kit.Message("PRE-PREPARE", func(m *PrePrepare) (round, digest) { return round{View: m.Round, Seq: m.Slot, Phase: 1}, digest{} },
-			kit.Mutation("round+1", func(m *PrePrepare) { m.Round++ }),
-			kit.Mutation("slot+1", func(m *PrePrepare) { m.Slot++ }),
-			kit.Mutation("later value", func(m *PrePrepare) { m.Value.Round++ }),
-			kit.Mutation("drop request", func(m *PrePrepare) { m.Value.Requests = slots.Shorter(m.Value.Requests) }),
 			kit.Mutation("new", func(m *PrePrepare) { m.Prepared, m.Value.Round, m.Value.Requests = 0, m.Round, nil }),
-			kit.Mutation("no MERGEs", func(m *PrePrepare) { m.Merges = slots.Reports{} }),
 		)), func(m *PrePrepare) []protocols.Request { return m.Value.Requests }),
-		kit.Once(kit.Message("PREPARE", func(m *Prepare) (round, digest) { return vote(&m.Vote, 2) },
-			kit.Mutation("id", func(m *Prepare) { m.Vote.ID[0] ^= 1 }), kit.Mutation("round+1", func(m *Prepare) { m.Vote.Round++ }))),
+		kit.Once(kit.Message("PREPARE", func(m *Prepare) (round, digest) { return vote(&m.Vote, 2) })),
 		commit,
 		kit.Once(kit.Message(merge, func(m *Merge) (round, digest) {
 			var prepared digest
 			binary.BigEndian.PutUint64(prepared[:], m.Prepared)
 			return round{View: m.Round, Seq: m.Slot, Phase: 4}, prepared
-		}, kit.Mutation("round+1", func(m *Merge) { m.Round++ }), kit.Mutation("no proof", func(m *Merge) { m.Proof = nil }))),
+		})),
 		kit.Message("DECISION", func(m *Decision) (round, digest) {
 			return round{View: m.Certified.Round, Seq: m.Certified.Slot, Phase: 5}, digest{}
-		},
-			kit.Mutation("slot+1", func(m *Decision) { m.Certified.Slot++ }), kit.Mutation("later value", func(m *Decision) { m.Certified.Value.Round++ })),
+		}),
 		kit.Record[Promise]("promise record"),
 	}
 }

@@ -45,17 +45,13 @@ func (s *Spec) messageTypes() []protocols.MessageType {
 	phaseFetch := phaseFirstVote + uint8(len(s.Votes))
 	types := []protocols.MessageType{
 		proposalType(),
-		kit.Message("CERTIFICATE", func(m *certificate) (round, digest) { return m.Ref.round(phaseFirstVote + m.Kind) },
-			kit.Mutation("view+1", func(m *certificate) { m.Ref.View++ }),
-			kit.Mutation("next kind", func(m *certificate) { m.Kind++ }),
-			kit.Mutation("id", func(m *certificate) { m.Ref.ID[0] ^= 1 })),
+		kit.Message("CERTIFICATE", func(m *certificate) (round, digest) { return m.Ref.round(phaseFirstVote + m.Kind) }),
 		kit.Message("FETCH-CERTIFICATES",
 			func(m *fetchCertificates) (round, digest) { return Ref{View: m.View}.round(phaseFetch) }),
 		kit.Bulk(kit.Message("FETCH-ANCESTORS",
 			func(m *fetchAncestors) (round, digest) { return m.Ref.round(phaseFetch) })),
 		kit.Bulk(kit.Message("ANCESTOR",
-			func(m *Block) (round, digest) { return Ref{m.View, m.Parent.ID}.round(phaseFetch) },
-			kit.Mutation("drop request", (*Block).dropLastRequest))),
+			func(m *Block) (round, digest) { return Ref{m.View, m.Parent.ID}.round(phaseFetch) })),
 		kit.Record[record]("vote record"),
 	}
 	for kind := range s.Votes {
@@ -68,11 +64,7 @@ func proposalType() protocols.MessageType {
 	about := func(m *Proposal) (protocols.Round, protocols.Digest) {
 		return Ref{m.Block.View, m.Block.Parent.ID}.round(phaseProposal)
 	}
-	mt := kit.WithBatch(kit.Once(kit.Message("PROPOSE", about,
-		kit.Mutation("view+1", func(m *Proposal) { m.Block.View++ }),
-		kit.Mutation("extend genesis", func(m *Proposal) { m.Block.Parent = Ref{} }),
-		kit.Mutation("drop request", func(m *Proposal) { m.Block.dropLastRequest() }),
-	)), func(m *Proposal) []protocols.Request { return m.Block.Requests })
+	mt := kit.WithBatch(kit.Once(kit.Message("PROPOSE", about)), func(m *Proposal) []protocols.Request { return m.Block.Requests })
 	mt.Questions = func(m protocols.WireMessage, _ int) []protocols.Question {
 		b := &m.(*Proposal).Block
 		return []protocols.Question{
@@ -86,9 +78,7 @@ func proposalType() protocols.MessageType {
 
 func (v *VoteSpec) messageType(kind Kind) protocols.MessageType {
 	mt := kit.Once(kit.Message(v.Name,
-		func(m *Vote) (protocols.Round, protocols.Digest) { return m.Ref.round(phaseFirstVote + uint8(kind)) },
-		kit.Mutation("view+1", func(m *Vote) { m.Ref.View++ }),
-		kit.Mutation("id", func(m *Vote) { m.Ref.ID[0] ^= 1 })))
+		func(m *Vote) (protocols.Round, protocols.Digest) { return m.Ref.round(phaseFirstVote + uint8(kind)) }))
 	mt.Tag, mt.New = kind.Tag(), func() protocols.WireMessage { return &Vote{kind: kind} }
 	for _, other := range v.Excludes {
 		mt.Excludes = append(mt.Excludes, other.Tag())
