@@ -36,7 +36,7 @@ func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int
 	// Attacks are most effective when a primary runs them, so in half of the schedules the Byzantine replicas are the
 	// primaries of the first views.
 	byzantine := d.Perm(s.N)[:count]
-	if d.oneIn(2) {
+	if d.oneIn(2) || st.chainsFaults && d.oneIn(2) {
 		first := 0
 		if st.failsLeaders { // the first leader fails, so also try the primaries of the next views
 			first = d.IntN(3)
@@ -65,6 +65,10 @@ func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int
 		adv := scenario.Adversary{Attack: a.Name, Options: scenario.Options{Set: drawAttackOptions(a, horizon, d)}}
 		if st.chainsFaults && d.oneIn(2) { // attack only the replicas that recover or catch up
 			adv.Options.Set["class"], adv.Options.Set["altered"] = protocols.ClassBulk.String(), "1000"
+		}
+		if st.chainsFaults { // the attack must be active at the moment of each fault
+			delete(adv.Options.Set, "after")
+			delete(adv.Options.Set, "until")
 		}
 		members := byzantine[i : i+1]
 		if together {

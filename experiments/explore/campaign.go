@@ -294,8 +294,8 @@ func (r *campaignRun) recordOutcome(sched Schedule, out Outcome, err error) {
 	for _, t := range out.messageStats {
 		r.sentByTag[t.Tag] += t.Sent
 	}
-	for field, reach := range out.mutantReach {
-		r.mutantReach.raise(field, reach)
+	for field, verdicts := range out.mutantReach {
+		r.mutantReach.add(field, verdicts)
 	}
 	s.Virtual += out.Virtual
 	s.Wall = time.Since(r.startTime)

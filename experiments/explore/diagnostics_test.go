@@ -115,11 +115,16 @@ func TestGapsListUnattackedMessageTypes(t *testing.T) {
 	sp, err := NewSpace(simCatalog(e), e.Name)
 	require.NoError(t, err)
 	want := Gaps{Unforgeable: []string{"OPAQUE"}, Unmutated: []string{"OPAQUE"}, Unsent: []string{"REPLY"}, NoPromises: true, NoEvidence: true}
-	want.Unauthenticated = []string{"REQUEST.Auth"}
+	want.Unauthenticated = map[string]int{"REQUEST.Client": 20, "REQUEST.Signed": 10, "REQUEST.Timestamp": 1}
 	mutants := mutantReach{
-		{protocols.TagRequest, "REQUEST.Auth"}: reachRejected, {protocols.TagRequest, "REQUEST.Op"}: reachAuthentic,
-		{protocols.TagRequest, "REQUEST.Ident"}: reachSent,
+		{protocols.TagRequest, "REQUEST.Auth"}:      {rejected: 50},
+		{protocols.TagRequest, "REQUEST.Client"}:    {rejected: 20},
+		{protocols.TagRequest, "REQUEST.Signed"}:    {rejected: 10},
+		{protocols.TagRequest, "REQUEST.Timestamp"}: {rejected: 1},
+		{protocols.TagRequest, "REQUEST.Op"}:        {rejected: 20, authentic: 1},
+		{protocols.TagRequest, "REQUEST.Ident"}:     {},
 	}
+	require.Contains(t, want.String(), "never authentic:\n REQUEST: Client, Signed\n 1 with fewer than 10 mutants")
 	require.Equal(t, want, sp.coverageGaps(map[protocols.Tag]uint64{protocols.TagRequest: 1, 0xF0FF: 1}, mutants))
 }
 

@@ -4,9 +4,11 @@ package explore
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/edgebft/edgebft/internal/consensus/mutation"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/adversary"
 )
@@ -18,9 +20,10 @@ type Gaps struct {
 	Unforgeable []string `json:"unforgeable,omitempty"`
 	// Unmutated lists the message types that occurred, but of which no Byzantine node has sent a mutant.
 	Unmutated []string `json:"unmutated,omitempty"`
-	// Unauthenticated lists the fields, such as "PREPARE.Signature", whose mutants a correct node has verified, but always
-	// rejected for an invalid MAC or signature. The rules behind that verification were not attacked.
-	Unauthenticated []string `json:"unauthenticated,omitempty"`
+	// Unauthenticated maps each field, such as "PREPARE.Requests[].Op", whose mutants correct nodes have always rejected
+	// for an invalid MAC or signature, to the number of rejections. The rules behind that verification were not attacked.
+	// The MACs and signatures themselves are omitted.
+	Unauthenticated map[string]int `json:"unauthenticated,omitempty"`
 	// Unsent lists the message types that occurred in no schedule. Attacks derive their messages from real messages, so
 	// these types were never attacked.
 	Unsent []string `json:"unsent,omitempty"`
@@ -38,13 +41,15 @@ func (sp *Space) coverageGaps(sent map[protocols.Tag]uint64, mutants mutantReach
 	byzantine := sp.entry.FaultModel != protocols.Crash
 	g := Gaps{NoPromises: true, NoEvidence: byzantine && sp.entry.Observers == nil}
 	mutated := make(map[protocols.Tag]bool)
-	for field, reach := range mutants {
+	for field, verdicts := range mutants {
 		mutated[field.tag] = true
-		if reach == reachRejected {
-			g.Unauthenticated = append(g.Unauthenticated, field.name)
+		if verdicts.rejected > 0 && verdicts.authentic == 0 && !mutation.NamesAuthenticator(field.name) {
+			if g.Unauthenticated == nil {
+				g.Unauthenticated = make(map[string]int)
+			}
+			g.Unauthenticated[field.name] += verdicts.rejected
 		}
 	}
-	slices.Sort(g.Unauthenticated)
 	for _, mt := range sp.entry.Messages().Types() {
 		if mt.Record {
 			continue
@@ -73,7 +78,7 @@ func (g Gaps) String() string {
 	}
 	list("cannot be forged (unexported fields, maps or interfaces)", g.Unforgeable)
 	list("sent, but never mutated", g.Unmutated)
-	list("mutated, but never authentic", g.Unauthenticated)
+	b.WriteString(g.formatUnauthenticated())
 	list("never sent, so never attacked", g.Unsent)
 	if g.NoPromises {
 		b.WriteString("equivocation and restarts: not checked, because no message type declares Once\n")
@@ -82,4 +87,32 @@ func (g Gaps) String() string {
 		b.WriteString("proofs: not checked, because no message type declares Evidence\n")
 	}
 	return b.String()
+}
+
+// minRejections is the number of rejections from which the summary prints a field. Fewer may be chance.
+const minRejections = 10
+
+// formatUnauthenticated lists the fields by message type, in lines of at most 80 columns.
+func (g Gaps) formatUnauthenticated() string {
+	if len(g.Unauthenticated) == 0 {
+		return ""
+	}
+	const width = 80
+	var lines []string
+	var previous string
+	rare := 0
+	for _, name := range slices.Sorted(maps.Keys(g.Unauthenticated)) {
+		switch message, field, _ := strings.Cut(name, "."); {
+		case g.Unauthenticated[name] < minRejections:
+			rare++
+		case message != previous || len(lines[len(lines)-1])+len(", "+field) > width:
+			lines, previous = append(lines, " "+message+": "+field), message
+		default:
+			lines[len(lines)-1] += ", " + field
+		}
+	}
+	if rare > 0 {
+		lines = append(lines, fmt.Sprintf(" %d with fewer than %d mutants, which --json lists", rare, minRejections))
+	}
+	return "fields whose mutants were never authentic:\n" + strings.Join(lines, "\n") + "\n"
 }

@@ -7,27 +7,20 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// fieldReach is how far the mutants of one message field have come. A higher value is further.
-type fieldReach uint8
+// fieldVerdicts counts the mutants of one message field that correct nodes have verified.
+type fieldVerdicts struct{ authentic, rejected int }
 
-const (
-	// reachSent: a mutant was made, but no correct node has verified one.
-	reachSent fieldReach = iota + 1
-	// reachRejected: each mutant that a correct node verified had an invalid MAC or signature.
-	reachRejected
-	// reachAuthentic: a mutant passed all verifications of a correct node.
-	reachAuthentic
-)
-
-// mutantReach records the reach of mutants by message type and field.
-type mutantReach map[mutatedField]fieldReach
+// mutantReach has an entry for each field of which a mutant was made.
+type mutantReach map[mutatedField]fieldVerdicts
 
 type mutatedField struct {
 	tag  protocols.Tag
 	name string // begins with the name of the message type
 }
 
-func (m mutantReach) raise(f mutatedField, to fieldReach) { m[f] = max(m[f], to) }
+func (m mutantReach) add(f mutatedField, v fieldVerdicts) {
+	m[f] = fieldVerdicts{m[f].authentic + v.authentic, m[f].rejected + v.rejected}
+}
 
 // maxTrackedMutants bounds the mutants that one run remembers. Later mutants are sent, but not tracked.
 const maxTrackedMutants = 1 << 14
@@ -47,7 +40,7 @@ func (t *mutantTracker) onMutant(m protocols.WireMessage, field string) {
 	if len(t.fields) < maxTrackedMutants {
 		t.fields[m] = field
 	}
-	t.reach.raise(mutatedField{m.Tag(), field}, reachSent)
+	t.reach.add(mutatedField{m.Tag(), field}, fieldVerdicts{})
 }
 
 // onHandled is called after a correct node has handled a message.
@@ -56,8 +49,8 @@ func (t *mutantTracker) onHandled(step netsim.Transit) {
 	switch {
 	case !ok:
 	case step.Rejected:
-		t.reach.raise(mutatedField{step.Type.Tag, field}, reachRejected)
+		t.reach.add(mutatedField{step.Type.Tag, field}, fieldVerdicts{rejected: 1})
 	case step.Verified:
-		t.reach.raise(mutatedField{step.Type.Tag, field}, reachAuthentic)
+		t.reach.add(mutatedField{step.Type.Tag, field}, fieldVerdicts{authentic: 1})
 	}
 }

@@ -48,7 +48,7 @@ type simulation struct {
 	federatedLedger      *fedcheck.Ledger // nil outside a federation
 	restartChecker       *restartChecker  // nil without checks.restarts
 	recoveryChecker      *recoveryChecker
-	finality             *finalityChecker // nil except for XPaxos with checks.timely
+	finality             *finalityChecker // nil except for XPaxos with checks.timely or a fault after a recovery
 	rarePaths            pathRecorder
 	mutants              mutantTracker
 	market               *market             // nil for other applications
@@ -141,7 +141,7 @@ func (x *simulation) build(r *Simulator) error {
 	} else {
 		observers = append(observers, x.recoveryChecker)
 	}
-	if s.Checks.Timely && x.Entry.FaultModel == protocols.CrossFault && !x.blackBox {
+	if (s.Checks.Timely || slices.ContainsFunc(s.Faults, startsAfterRecovery)) && x.Entry.FaultModel == protocols.CrossFault && !x.blackBox {
 		x.finality = newFinalityChecker(s.Machines(), s.F, x.Lies)
 		observers = append(observers, x.finality)
 	}

@@ -181,7 +181,7 @@ func (sp *Space) drawCluster(s *scenario.Scenario, st Strategy, d draw) time.Dur
 		s.F = 2
 	}
 	s.N = sp.entry.Replicas(s.F)
-	if d.oneIn(4) {
+	if d.oneIn(4) && (!st.chainsFaults || d.oneIn(4)) { // spare replicas would mask a chain of faults
 		s.N += int(d.between(1, 3))
 	}
 	switch d.IntN(10) {

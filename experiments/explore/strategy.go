@@ -93,7 +93,7 @@ var strategies = []Strategy{
 	{
 		Name: "moments", weight: 10, seedPeriod: 5, seedOffset: 26, byzantineLevel: 1, attack: alterAttack, chainsFaults: true,
 		finishDraw: (*Space).chainFaults,
-		Doc: "faults strike just after a client accepts, in a view change or switch, and during or after a disk recovery, " +
+		Doc: "faults begin just after a client accepts, in a view change or switch, and during or after a disk recovery, " +
 			"while up to f replicas alter fields",
 	},
 	{

@@ -196,6 +196,11 @@ func (ed *editor) seenValue(t reflect.Type, f field) reflect.Value {
 			tag := pick(ed.Rand, own.Tag(), pick(ed.Rand, x.sampledTags...))
 			donor = pick(ed.Rand, append(slices.Clip(x.samples[tag]), own)...)
 		}
+		// Another lane may be caching a digest in the shared message, so only its encoding is read.
+		donor = Copy(x.table.Lookup(donor.Tag()), donor)
+		if donor == nil {
+			continue
+		}
 		var all, namesakes []reflect.Value
 		for _, d := range fieldsOf(donor) {
 			if d.Type() != t || reflect.DeepEqual(d.Interface(), f.Interface()) {

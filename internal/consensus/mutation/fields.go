@@ -69,10 +69,12 @@ func isScalar(v reflect.Value) bool { return v.CanInt() || v.CanUint() || v.Kind
 
 func hasType[T any](f field) bool { return f.Type() == reflect.TypeFor[T]() }
 
-// isAuthenticator reports whether a field holds MACs or signatures, judging by its name.
-func isAuthenticator(f field) bool {
-	return isBytes(f.Value) && slices.Contains([]string{"Signature", "Signatures[]", "MAC", "MACs", "Auth"}, lastName(f.name))
+// NamesAuthenticator reports whether a field holds MACs or signatures, judging by its name.
+func NamesAuthenticator(field string) bool {
+	return slices.Contains([]string{"Signature", "Signatures[]", "MAC", "MACs", "Auth"}, lastName(field))
 }
+
+func isAuthenticator(f field) bool { return isBytes(f.Value) && NamesAuthenticator(f.name) }
 
 func lastName(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
 

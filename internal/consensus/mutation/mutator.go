@@ -45,6 +45,9 @@ const maxSamplesPerType = 8
 
 // Sample offers a sent or received message as a source of field values.
 func (x *Mutator) Sample(m protocols.WireMessage, r *rand.Rand) {
+	if x.table.Lookup(m.Tag()) == nil {
+		return
+	}
 	list := x.samples[m.Tag()]
 	if list == nil {
 		x.sampledTags = append(x.sampledTags, m.Tag())
@@ -93,7 +96,7 @@ func (x *Mutator) Mutate(o Original, kinds Kinds, seed uint64) protocols.WireMes
 		}
 		mutant = x.renew(o, mutant, renewsDigests)
 		// A change of the signer, for example, can turn the adversary's own part into one that it cannot authenticate.
-		if mutant == nil || authentic && x.countForeignParts(o, mutant) > x.countForeignParts(o, o.Message) {
+		if mutant == nil || authentic && x.countForeignParts(o, mutant) > x.countForeignParts(o, Copy(mt, o.Message)) {
 			continue
 		}
 		if x.accomplices.OnMutant != nil {

@@ -76,16 +76,20 @@ func (x *Mutator) analyze(o Original, m protocols.WireMessage) *analysis {
 		}
 		value := f.Addr().Interface()
 		if nested, ok := value.(protocols.WireMessage); ok && f.parent.IsValid() {
-			a.nestedParts = x.appendParts(a.nestedParts, o, nested)
+			ignorePanic(func() { a.nestedParts = x.appendParts(a.nestedParts, o, nested) })
 		}
-		if d, ok := digestOf(value, o.Hasher); ok {
-			a.digests = append(a.digests, d)
-			if hasType[protocols.Request](f) {
-				a.requests = append(a.requests, d)
-			}
+		if v, ok := value.(digester); ok {
+			ignorePanic(func() { a.digests = append(a.digests, v.Digest(o.Hasher)) })
+		}
+		if r, ok := value.(*protocols.Request); ok {
+			a.requests = append(a.requests, r.Digest(o.Hasher))
 		}
 	}
 	return a
+}
+
+type digester interface {
+	Digest(protocols.Hasher) protocols.Digest
 }
 
 // appendParts appends the parts that the table declares for m, including those that its handler is likely to verify.
@@ -104,17 +108,11 @@ func (x *Mutator) appendParts(dst []protocols.Part, o Original, m protocols.Wire
 	return dst
 }
 
-// digestOf calls a value's method Digest, if it has one. A handler may validate a message before it calls that method,
-// so a panic is not a fault of the protocol.
-func digestOf(value any, h protocols.Hasher) (d protocols.Digest, ok bool) {
-	v, ok := value.(interface {
-		Digest(protocols.Hasher) protocols.Digest
-	})
-	if !ok {
-		return d, false
-	}
-	defer func() { ok = recover() == nil }()
-	return v.Digest(h), true
+// ignorePanic runs a function of the protocol on a value inside a mutant. A handler may validate a message before it
+// calls that function, so a panic is not a fault of the protocol.
+func ignorePanic(call func()) {
+	defer func() { _ = recover() }()
+	call()
 }
 
 // renewal is one pass over a mutant.
