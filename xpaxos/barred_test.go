@@ -159,14 +159,17 @@ func TestRelayedBarIsCapped(t *testing.T) {
 	}
 }
 
-// The change to view 1 is still in progress when the replica recovers in that view.
-func TestRecoveredReplicaJoinsAPendingViewChangeOnRequest(t *testing.T) {
+// The change to view 1 is still in progress when the replica recovers in that view. It joins at once, and on request
+// if it has lost that VIEW-CHANGE.
+func TestRecoveredReplicaJoinsAPendingViewChange(t *testing.T) {
 	recovered := func() *fixture {
 		f := wipedPassiveReplica(t).enterView(1)
 		for id := range protocols.NodeID(4) {
 			f.receive(id, recallOf(id, 2))
 		}
 		require.False(t, f.replica.diskLoss.recovering())
+		require.True(t, sentOnce[*ViewChange](f).Forgot)
+		f.replica.viewChange = nil // as after a crash before the message was logged
 		f.Now = f.Now.Add(time.Second)
 		return f
 	}

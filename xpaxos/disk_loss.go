@@ -305,8 +305,8 @@ func (m *ViewChange) lastPreparedSlot() uint64 {
 	return m.Stable.Seq
 }
 
-// joinViewChangeLate sends the VIEW-CHANGE for a barred view that the replica entered before it had recovered.
-// It is called only when an active replica requests that message, because the view has usually started long ago.
+// joinViewChangeLate sends the VIEW-CHANGE for a barred view that the replica entered before it had recovered. It is
+// called when the recovery ends, and when an active replica requests a message that a crash has discarded.
 func (x *Replica) joinViewChangeLate() {
 	if x.viewChange != nil || x.view == 0 || x.diskLoss.recovering() || !x.diskLoss.barredFrom(x.view) ||
 		!x.validViewChange(x.buildViewChange(x.view)) { // invalid if the log shows that the view has started
@@ -354,6 +354,7 @@ func (x *Replica) rejoin() {
 	if m != nil {
 		x.sendViewChange(m)
 	}
+	x.joinViewChangeLate()
 	x.handleDeferred()
 	x.catchUp.progressCount++
 }

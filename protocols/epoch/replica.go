@@ -309,7 +309,7 @@ func (x *Replica) filterEvent(ev *protocols.Event) bool {
 // The node need not recover again in later epochs if the recovered state has not ended this one, because none of the
 // lost votes can then belong to a later epoch. Otherwise the node must recover in the next epoch too.
 func (x *Replica) onRecovered() {
-	if x.diskLost && x.epochEnd == nil {
+	if x.diskLost && x.epochEnd == nil && !x.signedEndBeforeRestart {
 		x.diskLost, x.recoveryUnlogged = false, true
 	}
 }
