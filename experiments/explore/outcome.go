@@ -4,6 +4,7 @@ package explore
 
 import (
 	"fmt"
+	"math/big"
 	"strings"
 	"time"
 
@@ -137,7 +138,8 @@ func CalmAt(s *scenario.Scenario) time.Duration {
 // The general bound assumes that backoff has raised the timeouts to about the length of the safety phase. It then
 // allows for the longest timeout to double over f+2 views, for one client retransmission and for one state transfer. An
 // open loop with at most f crashes and no other fault has a much tighter bound: usually f+2 times client_timeout_max.
-// Other scenarios with checks.timely have a bound of 30 s, plus certificateDelay.
+// Other scenarios with checks.timely have a bound of 30 s, plus certificateDelay. XPaxos tries its
+// groups in a fixed order, so f+2 views are not enough once a reconfiguration has raised f; see groupsAfterRaise.
 func Bound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 	if s.Workload.Kind == workloads.Open && hasOnlyFailovers(s) {
 		return openLoopBound(e, s)
@@ -151,8 +153,30 @@ func Bound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 			longest = max(longest, s.Options.Resolved.Duration(o.Name))
 		}
 	}
-	return longest << (min(s.F, 10) + 3)
+	return max(longest<<(min(s.F, 10)+3), longest*time.Duration(timeoutsPerGroup*groupsAfterRaise(e, s)))
 }
+
+// timeoutsPerGroup is the time that an XFT protocol may spend on one synchronous group, in longest timeouts.
+const timeoutsPerGroup = 4
+
+// groupsAfterRaise returns the number of synchronous groups that an XFT protocol may have to try, if it has Byzantine
+// replicas and a reconfiguration raises f. It returns 0 for all other scenarios.
+func groupsAfterRaise(e *protocols.Entry, s *scenario.Scenario) (groups int) {
+	if e.FaultModel != protocols.CrossFault || s.Membership == nil || len(s.Byzantine()) == 0 {
+		return 0
+	}
+	n := s.N
+	for _, c := range s.Membership.Changes {
+		n += len(c.Join) - len(c.Leave)
+		if c.F > s.F {
+			groups = max(groups, int(min(new(big.Int).Binomial(int64(n), int64(c.F+1)).Uint64(), maxCountedGroups)))
+		}
+	}
+	return groups
+}
+
+// maxCountedGroups keeps the bound finite for large clusters.
+const maxCountedGroups = 1000
 
 // cloneScenario returns a deep copy of the fields that drawing and shrinking change.
 func cloneScenario(s *scenario.Scenario) *scenario.Scenario {
