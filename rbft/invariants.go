@@ -37,7 +37,8 @@ type justificationChecker struct {
 	batches, oldBatches map[protocols.Digest]*proposedBatch
 	masterOrderedCounts []int
 	// propagatedBy holds the nodes that have propagated each request. To bound memory, it replaces oldPropagatedBy when
-	// it is full. lastOrderedTimestamp is each client's highest timestamp that any node has ordered.
+	// it is full. lastOrderedTimestamp is each client's highest timestamp that any node has ordered, or
+	// that the client invoked in an earlier epoch.
 	propagatedBy, oldPropagatedBy map[protocols.RequestKey]*smr.Bitset
 	lastOrderedTimestamp          map[protocols.NodeID]uint64
 
@@ -188,6 +189,9 @@ func (x *justificationChecker) reportViolation(at protocols.Time, node protocols
 
 // Observe implements protocols.Observer.
 func (x *justificationChecker) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+	if ev.Kind == protocols.EventInvoked && ev.Note == protocols.NoteEarlier { // an earlier epoch may have ordered it
+		x.lastOrderedTimestamp[node] = max(x.lastOrderedTimestamp[node], ev.Timestamp)
+	}
 	if !node.IsReplica() || int(node) >= len(x.masterOrderedCounts) {
 		return
 	}
