@@ -216,7 +216,8 @@ func (f *forger) forge(l *lane, o mutation.Original, author protocols.NodeID, ki
 		return nil
 	}
 	if author != l.self() {
-		if o.Message = l.mutator.Usurp(o, author); o.Message == nil {
+		o.Message = l.mutator.Usurp(o, author)
+		if o.Message == nil {
 			return nil
 		}
 	}

@@ -108,7 +108,8 @@ func appendTokens(dst []token, b []byte, start, depth int) (tokens []token, end 
 	t.end = len(b) - len(rest)
 	t.entries = []int{t.end}
 	for range count {
-		if dst, t.end = appendTokens(dst, b, t.end, depth+1); t.end < 0 {
+		dst, t.end = appendTokens(dst, b, t.end, depth+1)
+		if t.end < 0 {
 			return nil, -1
 		}
 		t.entries = append(t.entries, t.end)
@@ -125,7 +126,8 @@ func (ed *editor) changeToken(b []byte, t token) []byte {
 	case msgp.IntType, msgp.UintType:
 		x := ed.changeNumber(t.number(b), 64)
 		// Go's signed and unsigned types have different canonical encodings, and the field's type is unknown.
-		if changed = msgp.AppendUint64(nil, x); ed.IntN(4) == 0 {
+		changed = msgp.AppendUint64(nil, x)
+		if ed.IntN(4) == 0 {
 			changed = msgp.AppendInt64(nil, int64(x))
 		}
 	case msgp.BoolType:

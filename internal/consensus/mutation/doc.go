@@ -21,7 +21,7 @@
 //   - the message table, for the parts that the host verifies, also in nested messages;
 //   - methods of the form Digest(protocols.Hasher) protocols.Digest;
 //   - the inputs that the node has recently hashed (history.go). The change is applied to such an input where the
-//     field's old encoding and that of its neighbours match best (patch.go).
+//     old encodings of the field and its neighbours match best (patch.go).
 //
 // The first two sources are exact. The third is a heuristic, which fails if the protocol transforms a field before
 // hashing it. Each authenticator over a changed digest is then recomputed if its signer is the node or one of the

@@ -113,7 +113,8 @@ func (x *Mutator) Renew(o Original, changed protocols.WireMessage) protocols.Wir
 	if changed == nil || changed.Tag() != o.Message.Tag() {
 		return nil
 	}
-	if changed = Copy(x.table.Lookup(changed.Tag()), changed); changed == nil {
+	changed = Copy(x.table.Lookup(changed.Tag()), changed)
+	if changed == nil {
 		return nil
 	}
 	return x.renew(o, changed, false)

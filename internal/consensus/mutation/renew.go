@@ -299,7 +299,8 @@ func (p *renewal) rehash(old protocols.Digest) protocols.Digest {
 // statement.
 func (p *renewal) appendAuthenticators(dst [][2][]byte, s statement) [][2][]byte {
 	renewed := s
-	if renewed.digest = p.rehash(s.digest); renewed.digest == s.digest {
+	renewed.digest = p.rehash(s.digest)
+	if renewed.digest == s.digest {
 		return dst
 	}
 	receivers := slices.Concat(s.receivers, p.replicas, p.original.To)
