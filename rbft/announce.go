@@ -159,7 +159,7 @@ func (x *propagation) onAnnounce(from int, m *announce) {
 // awaitsBody reports whether an announced body is missing and would be accepted. A parked request is admitted, as it
 // would be by a PROPAGATE.
 func (x *propagation) awaitsBody(k protocols.RequestKey) bool {
-	if x.pool.firstWithBody(k) != nil || x.pool.doneRequests.has(k) || !x.hasCapacity(k.Client) {
+	if x.pool.firstWithBody(k) != nil || x.pool.executedRequests.has(k) || !x.hasCapacity(k.Client) {
 		return false
 	}
 	r := x.intake.parkedRequests.Get(k)

@@ -38,7 +38,8 @@
 //  1. A request is ready once f+1 nodes, including the local node, have verified its body and sent PROPAGATE. These
 //     messages are matched by client, timestamp and the digest of the request without its signature. Two bodies with
 //     one timestamp are two requests, and both may be ordered. The first in the master's order is executed; the client
-//     table discards the second at execution time.
+//     table discards the second at execution time. After that a node accepts no further body for the timestamp, and
+//     prunes the others as soon as it is full.
 //  2. An invalid signature inside PROPAGATE is attributed to the sending node. A blacklisted client's messages are
 //     ignored, but its requests are still accepted from other nodes, which may have received a valid signature.
 //     Blacklisting expires (option blacklist).

@@ -133,7 +133,7 @@ func (x *propagation) onHave(from int, m *Have) {
 	}
 	var own, missing []Ident
 	for _, id := range m.Idents[:min(len(m.Idents), maxRequestsPerPropagate)] {
-		if !id.Client.IsClient() || x.pool.doneRequests.has(id.key()) {
+		if !id.Client.IsClient() || x.pool.rejects(id) {
 			continue
 		}
 		_, asked := x.fetch.queries[id]
@@ -167,7 +167,7 @@ func (x *propagation) onQuery(from protocols.NodeID, m *query) {
 // onMissingRequests supplies the requests that an instance or the execution lane lacks, or queries other nodes for
 // them.
 func (x *propagation) onMissingRequests(m *missingRequestsPost) {
-	var ask, overdue []Ident
+	var ask, overdue, superseded []Ident
 	queued := sendQueueDelay(x.env, x.cfg)
 	for _, id := range m.idents {
 		q := x.pool.get(id)
@@ -181,6 +181,9 @@ func (x *propagation) onMissingRequests(m *missingRequestsPost) {
 				continue
 			}
 		} else if q != nil && (q.ready || q.body != nil) || x.pool.doneRequests.has(id.key()) {
+			continue
+		} else if x.pool.rejects(id) {
+			superseded = append(superseded, id)
 			continue
 		}
 		last, again := x.fetch.queries[id]
@@ -198,6 +201,7 @@ func (x *propagation) onMissingRequests(m *missingRequestsPost) {
 			overdue = append(overdue, id)
 		}
 	}
+	x.postPrune(superseded) // a backup instance can then order them without a body
 	if len(ask) == 0 {
 		return
 	}

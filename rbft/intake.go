@@ -38,7 +38,7 @@ func (x *propagation) onRequest(r *protocols.Request) {
 	id := ident(r, x.env.Auth())
 	q := x.pool.get(id)
 	switch {
-	case x.pool.doneRequests.has(r.Key()) || q != nil && q.executedSlot > 0:
+	case x.pool.executedRequests.has(r.Key()):
 		x.onProbe(r.Key(), 0)
 	case q != nil && q.body != nil:
 		// This node has already propagated the request. resendHave recovers from any lost PROPAGATE messages.
@@ -54,13 +54,21 @@ func (x *propagation) onRequest(r *protocols.Request) {
 
 // admit propagates a client's request, or refuses it if the node is full.
 func (x *propagation) admit(id Ident, q *poolEntry, r *protocols.Request) {
-	if q == nil && (x.pool.openCount >= x.intake.maxOpenRequests || x.pool.openBytes >= maxOpenBytes ||
-		x.pool.openByClient[r.Client] >= clientWindow) {
+	if q == nil && x.isFullFor(r.Client) {
+		x.pruneSuperseded()
+	}
+	if q == nil && x.isFullFor(r.Client) {
 		// The request is not necessarily lost: other nodes with spare capacity still propagate it.
 		x.intake.busyBudget.Refuse(x.env, r)
 		return
 	}
 	x.storeVerifiedRequest(id, q, r)
+}
+
+// isFullFor reports whether the node must refuse a new request that comes directly from the client.
+func (x *propagation) isFullFor(client protocols.NodeID) bool {
+	return x.pool.openCount >= x.intake.maxOpenRequests || x.pool.openBytes >= maxOpenBytes ||
+		x.pool.openByClient[client] >= clientWindow
 }
 
 // intakeInterval returns the interval at which a loaded node measures its send queues and admits parked requests.
@@ -86,7 +94,7 @@ func (x *propagation) admitParked(quota int) {
 		r := x.intake.parkedRequests.Oldest()
 		x.intake.parkedRequests.Remove(r.Key())
 		id := ident(r, x.env.Auth())
-		if q := x.pool.get(id); !x.pool.doneRequests.has(r.Key()) && (q == nil || q.body == nil) {
+		if q := x.pool.get(id); !x.pool.executedRequests.has(r.Key()) && (q == nil || q.body == nil) {
 			// Admit the request only if it is still new. A peer may have propagated it while it was parked.
 			x.admit(id, q, r)
 			quota--

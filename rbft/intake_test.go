@@ -10,6 +10,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/internal/harness/scripted"
+	"github.com/edgebft/edgebft/protocols"
 )
 
 func TestPoolAcceptsRequestsUpToEachLimit(t *testing.T) {
@@ -34,6 +35,54 @@ func TestPoolAcceptsRequestsUpToEachLimit(t *testing.T) {
 			l.receive(1, propagateOf(2))
 			require.Len(t, postedTo[*readyPost](l.Host, laneMonitor), free, "PROPAGATE: %s", name)
 		}
+	}
+}
+
+// A full node admits no request, so it never reaches the checkpoint that would prune these bodies.
+func TestBodiesThatWillNeverBeExecutedLeaveRoomForOtherClients(t *testing.T) {
+	const pendingMax = 8
+	laterRequests := make([]Ident, clientWindow)
+	for i := range laterRequests {
+		laterRequests[i] = identOf(1000 + uint64(i))
+	}
+	for name, c := range map[string]struct {
+		body     func(i int) *protocols.Request
+		executed []Ident
+	}{
+		"further bodies for one timestamp": {
+			func(i int) *protocols.Request { return requestOfSize(1, 100+i) }, []Ident{identOf(1)},
+		},
+		"obsolete timestamps": {
+			func(i int) *protocols.Request { return requestOfSize(1+uint64(i), 100) }, laterRequests,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := startLane(t, newPropagation)
+			l.node.intake.maxOpenRequests = pendingMax
+			for i := range pendingMax {
+				l.post(&requestPost{c.body(i)})
+			}
+			l.post(&executedPost{1, c.executed})
+
+			correct := signedRequest(firstClient+1, 1)
+			l.post(&requestPost{&correct})
+			require.Empty(t, scripted.Sent[*probe.Busy](l.Host))
+			require.Equal(t, 1, l.node.pool.openCount)
+			require.Len(t, postedTo[*prunePost](l.Host, laneExecution)[0].idents, pendingMax)
+
+			again := c.body(0)
+			id := ident(again, authOf(firstClient))
+			l.post(&requestPost{again})
+			l.receive(1, &Propagate{Requests: []protocols.Request{*again}})
+			l.receive(1, &Have{Idents: []Ident{id}})
+			require.Equal(t, 1, l.node.pool.openCount, "the bodies are not admitted again")
+			require.Empty(t, scripted.Sent[*Fetch](l.Host))
+
+			l.Posts = nil
+			l.post(&missingRequestsPost{idents: []Ident{id}})
+			require.Equal(t, []*prunePost{{[]Ident{id}}}, postedTo[*prunePost](l.Host, laneFirstInstance+1),
+				"a backup instance that has proposed such a body does not wait for it")
+		})
 	}
 }
 

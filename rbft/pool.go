@@ -19,6 +19,9 @@ type requestPool struct {
 	openByClient map[protocols.NodeID]int
 	openBytes    int        // total size of the open requests' operations
 	doneRequests requestSet // requests that were dropped, or that a restored state covers
+	// executedRequests also has the executed requests that are still stored. A further body for one of its keys is
+	// superseded: it will never be executed.
+	executedRequests requestSet
 }
 
 // poolEntry is the propagation state of one request body. If a client signs several bodies for one timestamp, their
@@ -95,15 +98,50 @@ func (p *requestPool) drop(k protocols.RequestKey, dst []Ident) []Ident {
 	}
 	delete(p.entries, k)
 	p.doneRequests.add(k)
+	p.executedRequests.add(k)
 	return dst
+}
+
+// rejects reports whether the pool has no use for a body, because the request is done or a new body would be superseded.
+func (p *requestPool) rejects(id Ident) bool {
+	return p.executedRequests.has(id.key()) && (p.doneRequests.has(id.key()) || p.get(id) == nil)
+}
+
+// dropSuperseded removes the open entries that will never be executed, and returns their identifiers.
+func (p *requestPool) dropSuperseded() (dropped []Ident) {
+	for _, k := range p.openKeysIn(p.executedRequests) {
+		first := p.entries[k]
+		for link := &first; *link != nil; {
+			q := *link
+			if q.executedSlot > 0 {
+				link = &q.next
+				continue
+			}
+			p.markClosed(q)
+			q.ready = true // stop waiting for PROPAGATE messages
+			dropped = append(dropped, q.id)
+			*link = q.next
+		}
+		p.entries[k] = first
+		if first == nil {
+			delete(p.entries, k)
+		}
+	}
+	return dropped
 }
 
 // obsoleteKeys lists the requests that will never be executed, because a full window (clientWindow) of later requests
 // from the same client has been executed. Pruning them keeps a faulty client from filling the node's memory.
-func (p *requestPool) obsoleteKeys() []protocols.RequestKey {
+func (p *requestPool) obsoleteKeys() []protocols.RequestKey { return p.openKeysIn(p.doneRequests) }
+
+// openKeysIn returns the keys in the set that have an open entry, in a deterministic order.
+func (p *requestPool) openKeysIn(set requestSet) []protocols.RequestKey {
 	var list []protocols.RequestKey
 	for k, q := range p.entries {
-		if q.executedSlot == 0 && p.doneRequests.has(k) {
+		for q != nil && q.executedSlot > 0 {
+			q = q.next
+		}
+		if q != nil && set.has(k) {
 			list = append(list, k)
 		}
 	}

@@ -34,6 +34,8 @@ type propagation struct {
 
 	unprunedBatches []executedPost // executed requests whose bodies are still stored, in slot order
 	stableSlot      uint64         // last stable checkpoint
+	// nextSupersededScanAt is the earliest time for the next scan of pruneSuperseded.
+	nextSupersededScanAt protocols.Time
 	// restoring is set from a restart until restoredPost arrives. The log is not compacted during that time.
 	restoring bool
 	// loggedBodies holds the requests that were read from the log, until restoredPost arrives.
@@ -74,7 +76,7 @@ func newPropagation(c *protocols.Config) *propagation {
 		durable: o.Bool("log"), resendInterval: o.Duration("resend"),
 		pool: requestPool{
 			entries: make(map[protocols.RequestKey]*poolEntry), openByClient: make(map[protocols.NodeID]int),
-			doneRequests: make(requestSet),
+			doneRequests: make(requestSet), executedRequests: make(requestSet),
 		},
 		intake: intakeState{
 			maxOpenRequests: o.Int("pending_max"), targetOpenRequests: 2 * o.Int("pipeline") * o.Int("batch_max"),
@@ -300,6 +302,9 @@ func (x *propagation) onPropagate(from int, m *Propagate) {
 		}
 		id := ident(r, x.env.Auth())
 		q := x.pool.get(id)
+		if q == nil && x.pool.executedRequests.has(r.Key()) {
+			continue
+		}
 		if q == nil && !x.hasCapacity(r.Client) {
 			// The pool is full. Accept the request only if this node has queried its peers for it, because an instance
 			// then needs it.

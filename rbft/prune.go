@@ -6,6 +6,7 @@ package rbft
 
 func (x *propagation) onExecuted(m *executedPost) {
 	for _, id := range m.idents {
+		x.pool.executedRequests.add(id.key())
 		if q := x.pool.get(id); q != nil && q.executedSlot == 0 {
 			if q.sentAt != 0 {
 				x.outbox.meanLatency += (x.env.Now().Sub(q.sentAt) - x.outbox.meanLatency) / 16
@@ -43,6 +44,16 @@ func (x *propagation) onStableCheckpoint(slot uint64) {
 		out = x.pool.drop(k, out)
 	}
 	x.postPrune(out)
+}
+
+// pruneSuperseded frees the capacity that faulty clients occupy with bodies that will never be executed. It cannot wait
+// for a checkpoint, because a full node admits no request that would lead to one. It scans the whole pool, and therefore
+// runs at most once per resend interval.
+func (x *propagation) pruneSuperseded() {
+	if now := x.env.Now(); now >= x.nextSupersededScanAt {
+		x.nextSupersededScanAt = now.Add(x.resendInterval)
+		x.postPrune(x.pool.dropSuperseded())
+	}
 }
 
 // postPrune notifies the other lanes that they can prune these requests.
@@ -91,6 +102,7 @@ func (x *propagation) onSnapshotSaved(slot uint64) {
 // usual time, because peers may still fetch them.
 func (x *propagation) onRestored(m *restoredPost) {
 	x.pool.doneRequests.merge(m.executedRequests)
+	x.pool.executedRequests.merge(m.executedRequests)
 	x.restoring = false
 	list := x.loggedBodies
 	x.loggedBodies = nil
