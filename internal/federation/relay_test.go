@@ -223,7 +223,26 @@ func TestRelayPollsOnlyWhileItHasWork(t *testing.T) {
 
 	u.site.mustSubmit(admin, &market.PeerFreeze{Peer: u.hub.Chain()})
 	u.run(10, nil)
-	require.Nil(t, u.relays[0].Poll(later, u.site.source()), "both sides are frozen")
+	before := u.relays[0].exchanges
+	u.run(600, nil)
+	require.Equal(t, 10, u.relays[0].exchanges-before, "both sides are frozen")
+}
+
+func TestRelayDeliversTheLastPacketsAfterAFalseReportOfAFreeze(t *testing.T) {
+	u := newUplink(t, 1)
+	r := u.relays[0]
+	u.site.pay(u.hub, 5)
+	u.site.mustSubmit(admin, &market.PeerFreeze{Peer: u.hub.Chain()})
+
+	require.NotNil(t, r.Poll(0, u.site.source()))
+	falseReport := new(relay.Response)
+	falseReport.Received.Frozen = true
+	_, err := r.OnResponse(u.site.source(), falseReport, u.site.verify)
+	require.NoError(t, err)
+	r.Finish(0, u.site.source(), nil)
+
+	u.run(70, nil)
+	require.Zero(t, u.undeliveredPackets())
 }
 
 // exchangeWithoutProgress runs one exchange at the given time, in which the hub reports no progress. It returns nil if no exchange

@@ -38,6 +38,9 @@ const (
 	busyPeriod = time.Second
 	// idlePeriod is the time between exchanges while no payments flow, and after a failure.
 	idlePeriod = 4 * time.Second
+	// frozenPeriod is the time between exchanges once both ledgers seem to have frozen each other. The relay must not stop,
+	// because the hub's status is unproved, and the hub may still lack the site's last packets.
+	frozenPeriod = time.Minute
 	// ackDelay is how long acknowledgements wait for a packet that can carry them. After this delay they are sent alone.
 	ackDelay = 10 * time.Second
 	// probePeriod, multiplied by a standby's rank, is the interval between that standby's polls of the hub's status.
@@ -109,8 +112,7 @@ func (r *Relay) Poll(now protocols.Time, s *Source) *Request {
 		return nil
 	}
 	site, _ := s.Status(k.Remote)
-	if site.Received.Frozen && r.hubStatus.Received.Frozen ||
-		!r.exchangeIsDue && now < r.startedAt.Add(r.exchangePeriod(now, site)) {
+	if !r.exchangeIsDue && now < r.startedAt.Add(r.exchangePeriod(now, site)) {
 		return nil
 	}
 	q := &Request{Query: Query{Peer: k.Local, Chain: k.Remote, Received: site.Received}}
@@ -124,6 +126,8 @@ func (r *Relay) Poll(now protocols.Time, s *Source) *Request {
 
 func (r *Relay) exchangePeriod(now protocols.Time, site Status) time.Duration {
 	switch {
+	case site.Received.Frozen && r.hubStatus.Received.Frozen:
+		return frozenPeriod
 	case !r.active:
 		return time.Duration(r.rank) * probePeriod
 	case r.connected && (now < r.busyUntil || site.Offered.Packets > r.hubStatus.Received.Packets):
