@@ -190,7 +190,7 @@ func TestAnnouncementIsHeldOnlyForAMissingBodyThatWouldBeAccepted(t *testing.T) 
 	for name, prepare := range map[string]func(*propagation){
 		"missing":             func(*propagation) {},
 		"stored":              func(x *propagation) { x.onRequest(requestPostOf(1).request) },
-		"executed":            func(x *propagation) { x.pool.doneRequests.add(identOf(1).key()) },
+		"executed":            func(x *propagation) { x.onExecuted(&executedPost{1, []Ident{identOf(1)}}) },
 		"client at its limit": func(x *propagation) { x.pool.openByClient[firstClient] = 2 * clientWindow },
 	} {
 		l := startAnnouncingLane(t)
