@@ -25,10 +25,10 @@ const (
 
 // announceState holds the announcements that cannot be checked yet.
 type announceState struct {
-	enabled    bool
-	bodyWait   time.Duration  // how long to wait for a client's own copy of an announced request
-	slowMaster slowMasterPost // the latest report
-	fetchDebt  []int          // indexed by peer; see groupsPerFetch
+	enabled        bool
+	bodyWait       time.Duration  // how long to wait for a client's own copy of an announced request
+	suspendedUntil protocols.Time // see slowMasterPost
+	fetchDebt      []int          // indexed by peer; see groupsPerFetch
 
 	held   [][]*heldAnnouncement // indexed by peer, oldest first
 	lastID uint64
@@ -94,8 +94,8 @@ func (x *propagation) noteBody(q *poolEntry) {
 	}
 }
 
-// takeFullGroup reports whether a peer gets the next group by PROPAGATE: if it fetches too often, and if it or this
-// node is the primary of a slow master.
+// takeFullGroup reports whether a peer gets the next group by PROPAGATE: if it fetches too often, and while ANNOUNCE is
+// suspended.
 func (x *propagation) takeFullGroup(peer protocols.NodeID) bool {
 	a := &x.announcements
 	debt := a.fetchDebt[peer]
@@ -103,8 +103,7 @@ func (x *propagation) takeFullGroup(peer protocols.NodeID) bool {
 		debt = 0 // on a congested link, more bodies would delay more copies and cause more fetches
 	}
 	a.fetchDebt[peer] = max(debt-1, 0)
-	return debt > toleratedFetchDebt ||
-		x.env.Now() < a.slowMaster.until && (a.slowMaster.primary == peer || a.slowMaster.primary == x.cfg.Self)
+	return debt > toleratedFetchDebt || x.env.Now() < a.suspendedUntil
 }
 
 // sendAnnounce announces a group of requests. It uses PROPAGATE instead for some peers (takeFullGroup), and for the

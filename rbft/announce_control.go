@@ -18,7 +18,7 @@ func maxBodyWait(c *protocols.Config) time.Duration { return c.Options.Duration(
 // announceControl is the part of the monitor that keeps the delays of ANNOUNCE out of the comparison of the instances.
 type announceControl struct {
 	enabled bool // option edge
-	// This node exchanges full bodies with the master's primary from suspendedSince to suspendedUntil.
+	// This node sends full bodies to all peers from suspendedSince to suspendedUntil.
 	suspendedSince, suspendedUntil protocols.Time
 	// fastestLatency is a moving average of the time until any instance orders a request.
 	fastestLatency time.Duration
@@ -43,7 +43,7 @@ func (x *monitor) updateBodyWait(latency time.Duration) {
 	}
 }
 
-// propagatedDuring reports whether this node sent full bodies to the master's primary throughout a latency window. That
+// propagatedDuring reports whether this node sent full bodies to all peers throughout a window. The master's
 // primary itself cannot tell whether it was waiting for bodies that the backups already had.
 func (x *monitor) propagatedDuring(start, end protocols.Time) bool {
 	a := &x.announce
@@ -56,11 +56,12 @@ func (x *monitor) precedesSuspension(windowStart, now protocols.Time, latency ti
 	return x.announce.enabled && x.propagatedDuring(windowStart, now) && now.Sub(x.announce.suspendedSince) < 2*latency
 }
 
-// suspendAnnounceAfter suspends ANNOUNCE for four times the length of a slow window, so that the next window can decide
-// the vote. A single slow window may be chance, and costs at most 64 periods of PROPAGATE.
-func (x *monitor) suspendAnnounceAfter(l *latencyWindows, now protocols.Time) {
-	length := 4 * now.Sub(l.start)
-	if !l.wasSlow {
+// suspendAnnounceAfter suspends ANNOUNCE for four times the length of a window in which the master was slow, so that the
+// next windows can decide the vote. A window that is not significant, because it may be chance, costs at most 64 periods
+// of PROPAGATE.
+func (x *monitor) suspendAnnounceAfter(windowStart, now protocols.Time, isSignificant bool) {
+	length := 4 * now.Sub(windowStart)
+	if !isSignificant {
 		length = min(length, 64*x.limits.period)
 	}
 	if now >= x.announce.suspendedUntil {
@@ -69,10 +70,11 @@ func (x *monitor) suspendAnnounceAfter(l *latencyWindows, now protocols.Time) {
 	x.suspendAnnounce(max(x.announce.suspendedUntil, now.Add(length)))
 }
 
-// suspendAnnounce makes this node exchange full bodies with the master's primary until the given time.
+// suspendAnnounce makes this node send full bodies to all peers until the given time. If only the master's primary got
+// them, they would fill its link and no other, and a correct master would appear slow.
 func (x *monitor) suspendAnnounce(until protocols.Time) {
 	if a := &x.announce; a.enabled && until != a.suspendedUntil {
 		a.suspendedUntil = until
-		x.env.Post(lanePropagation, &slowMasterPost{primary(x.cfg, 0, x.votes.view), until})
+		x.env.Post(lanePropagation, &slowMasterPost{until})
 	}
 }

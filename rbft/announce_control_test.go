@@ -5,11 +5,13 @@ package rbft
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/scripted"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
@@ -33,13 +35,18 @@ func TestSlowWindowDecidesAVoteOnlyUnderPropagate(t *testing.T) {
 		steps []step
 		votes bool
 	}{
-		"within the suspension":        {[]step{{second, 0, 10}, {4*second - 1, 0, 10}}, true},
-		"after the suspension":         {[]step{{second, 0, 10}, {4 * second, 0, 10}}, false},
-		"extended suspension":          {[]step{{second, 0, 10}, {3 * second, 1, 10}, {3 * second, 0, 10}}, true},
-		"interrupted suspension":       {[]step{{second, 0, 10}, {5 * second, 1, 10}, {second, 0, 10}}, false},
-		"requests in flight":           {[]step{{second, 0, 10}, {15 * ms, 0, 10}, {second, 0, 1}}, false},
-		"rare requests, two windows":   {[]step{{time.Hour, 0, 10}, {time.Hour, 0, 10}}, false},
-		"rare requests, three windows": {[]step{{time.Hour, 0, 10}, {time.Hour, 0, 10}, {time.Hour, 0, 10}}, true},
+		"one window in the suspension": {[]step{{second, 0, 10}, {second, 0, 10}}, false},
+		"two windows":                  {[]step{{second, 0, 10}, {4*second - 1, 0, 10}, {second, 0, 10}}, true},
+		"after the suspension":         {[]step{{second, 0, 10}, {4 * second, 0, 10}, {second, 0, 10}}, false},
+		"extended suspension": {
+			[]step{{second, 0, 10}, {3 * second, 1, 10}, {3 * second, 0, 10}, {second, 0, 10}}, true,
+		},
+		"interrupted suspension": {
+			[]step{{second, 0, 10}, {5 * second, 1, 10}, {second, 0, 10}, {second, 0, 10}}, false,
+		},
+		"requests in flight":           {[]step{{second, 0, 10}, {15 * ms, 0, 10}, {second, 0, 1}, {second, 0, 10}}, false},
+		"rare requests, three windows": {slices.Repeat([]step{{time.Hour, 0, 10}}, 3), false},
+		"rare requests, four windows":  {slices.Repeat([]step{{time.Hour, 0, 10}}, 4), true},
 	} {
 		l := startEdgeMonitor(t)
 		windows := []*latencyWindows{newLatencyWindows(2, l.Now), newLatencyWindows(2, l.Now)}
@@ -52,6 +59,44 @@ func TestSlowWindowDecidesAVoteOnlyUnderPropagate(t *testing.T) {
 		}
 		require.Equal(t, c.votes, l.node.votes.own.voted, name)
 	}
+}
+
+// Both tests vote at once in the published protocol.
+func TestLatencyGapAndThroughputDecideAVoteOnlyUnderPropagate(t *testing.T) {
+	for name, c := range map[string]struct {
+		failTest func(x *monitor, l *latencyWindows, now protocols.Time)
+		failures int
+	}{
+		"omega": {func(x *monitor, l *latencyWindows, now protocols.Time) {
+			x.limits.maxLatencyRatioPerMille = 1 << 20
+			for range minLatencySamples {
+				x.checkLatency(l, 1, 3*ms, now, reasonUnfairMaster)
+				x.checkLatency(l, 0, 600*ms, now, reasonUnfairMaster)
+			}
+		}, 2},
+		"delta": {func(x *monitor, _ *latencyWindows, now protocols.Time) {
+			x.period.orderedCounts[0], x.period.orderedCounts[1] = 10, 1000
+			x.endPeriod(now)
+		}, 2},
+	} {
+		l := startEdgeMonitor(t)
+		windows := newLatencyWindows(2, l.Now)
+		for range c.failures {
+			require.False(t, l.node.votes.own.voted, name)
+			l.Now = l.Now.Add(2 * time.Second)
+			c.failTest(l.node, windows, l.Now)
+		}
+		require.True(t, l.node.votes.own.voted, name)
+	}
+}
+
+func TestSuspensionSendsFullBodiesToAllPeers(t *testing.T) {
+	l := startAnnouncingLane(t)
+	l.post(&slowMasterPost{until: l.Now.Add(time.Second)})
+	l.post(requestPostOf(1))
+	l.Advance(l.node, 10*ms)
+	require.Len(t, scripted.Sent[*Propagate](l.Host), 3)
+	require.Empty(t, scripted.Sent[*announce](l.Host))
 }
 
 func TestMastersPrimaryDoesNotTrustItsOwnWindows(t *testing.T) {

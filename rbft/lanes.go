@@ -105,11 +105,8 @@ type (
 	// throttlePost (monitoring to propagation) pauses the intake of client requests while execution lags, or resumes
 	// it.
 	throttlePost struct{ throttled bool }
-	// slowMasterPost (monitoring to propagation) suspends ANNOUNCE to and from the master's primary until a given time.
-	slowMasterPost struct {
-		primary protocols.NodeID
-		until   protocols.Time
-	}
+	// slowMasterPost (monitoring to propagation) suspends ANNOUNCE until a given time.
+	slowMasterPost struct{ until protocols.Time }
 	// bodyWaitPost (monitoring to propagation) sets the wait for a client's own copy of an announced request.
 	bodyWaitPost struct{ wait time.Duration }
 	// snapshotSavedPost (execution to propagation and master) reports that the state at this slot is durable.

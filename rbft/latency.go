@@ -17,6 +17,7 @@ type latencyWindows struct {
 	start             protocols.Time // start of the current window
 	current, previous []latencySum   // the last two windows, indexed by instance
 	wasSlow           bool           // the master was too slow in the previous window
+	wasAnnounced      bool           // ANNOUNCE may have distorted the previous window
 }
 
 type latencySum struct {
@@ -77,7 +78,8 @@ func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Durati
 		return
 	}
 	both := func(k int) latencySum { return l.current[k].add(l.previous[k]) }
-	if master, backup, ok := meanLatencies(minLatencySamples, both, x.instanceCount); ok &&
+	isFair := !l.wasAnnounced && x.propagatedDuring(l.start, now)
+	if master, backup, ok := meanLatencies(minLatencySamples, both, x.instanceCount); ok && isFair &&
 		master-backup > x.latencyGapLimit(backup) {
 		x.suspect(why)
 	}
@@ -90,9 +92,13 @@ func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Durati
 		return
 	}
 	slow := ok && master > backup/1000*x.limits.maxLatencyRatioPerMille
-	confirmed := slow && l.wasSlow && x.propagatedDuring(l.start, now)
+	if ok && x.announce.enabled && master-backup > x.latencyGapLimit(backup) {
+		slow = true // the test of Ω above waits for a suspension of ANNOUNCE
+	}
+	confirmed := slow && l.wasSlow && isFair
+	l.wasAnnounced = !x.propagatedDuring(l.start, now)
 	if slow {
-		x.suspendAnnounceAfter(l, now)
+		x.suspendAnnounceAfter(l.start, now, l.wasSlow)
 	}
 	if confirmed {
 		x.suspect(why)

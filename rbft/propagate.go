@@ -144,7 +144,7 @@ func (x *propagation) Receive(e *protocols.Envelope, m protocols.Message, _ prot
 	case *restoredPost:
 		x.onRestored(m)
 	case *slowMasterPost:
-		x.announcements.slowMaster = *m
+		x.announcements.suspendedUntil = m.until
 	case *bodyWaitPost:
 		x.announcements.bodyWait = m.wait
 	case *throttlePost:

@@ -46,7 +46,10 @@ func (x *monitor) endPeriod(now protocols.Time) {
 			},
 		})
 		if x.period.orderedCounts[0]*1000 < limit*reference {
-			x.suspect("the master orders less than the best backup")
+			if x.propagatedDuring(x.period.start, now) {
+				x.suspect("the master orders less than the best backup")
+			}
+			x.suspendAnnounceAfter(x.period.start, now, true)
 		} else {
 			x.clearSuspicion(now)
 		}
