@@ -50,7 +50,8 @@ type pendingRequest struct {
 	request         *protocols.Request
 	invokedAt       protocols.Time
 	retransmissions int
-	starved         bool // a fast instance has ignored the request
+	starved         bool           // a fast instance has ignored the request
+	backstopFiredAt protocols.Time // 0 until the backstop has expired
 	// backupReplies collects replies from Backups other than the current instance; see decision 13 in doc.go.
 	backupReplies Answers
 }
@@ -91,6 +92,7 @@ func newClient(c *protocols.Config, kinds []Kind) *Client {
 		reportedInstances: make([]uint64, c.N),
 		replicaSilent:     make([]bool, c.N),
 	}
+	x.timers.untilBackstop = x.untilBackstop
 	for i := range kinds {
 		if kinds[i].Inner != nil {
 			x.backupKindIndex = i
@@ -133,7 +135,7 @@ func (c *Client) Invoke(id uint64, op []byte) {
 	c.timestamp++
 	r := &protocols.Request{Client: c.env.Self(), Timestamp: c.timestamp, Op: op}
 	c.pending.id, c.pending.request, c.pending.retransmissions, c.pending.invokedAt = id, r, 0, c.env.Now()
-	c.pending.starved = false
+	c.pending.starved, c.pending.backstopFiredAt = false, 0
 	c.pending.backupReplies.Reset()
 	c.env.Emit(protocols.Event{
 		Kind: protocols.EventInvoked, Client: r.Client, Timestamp: r.Timestamp, Digest: r.Digest(c.env.Auth()),
@@ -272,10 +274,12 @@ func (c *Client) Timeout(t protocols.Timer) {
 	if c.pending.request == nil || t.Arg != c.pending.request.Timestamp || c.followHost() {
 		return
 	}
-	switch t.Kind {
-	case timerResend:
+	switch {
+	case c.untilBackstop() <= 0:
+		c.fireBackstop()
+	case t.Kind == timerResend:
 		c.onResendTimer(t)
-	case timerPanic:
+	case t.Kind == timerPanic:
 		c.onPanicTimer()
 	}
 }

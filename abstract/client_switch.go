@@ -31,6 +31,11 @@ func (c *Client) sendPanic(urgent bool) {
 	if c.attempt.panicked && c.env.Now().Sub(c.attempt.lastSentAt) < c.timers.panicTimeout/2 {
 		return // the timer will repeat the PANIC
 	}
+	c.broadcastPanic(urgent)
+}
+
+// broadcastPanic is like sendPanic, but also repeats a recent PANIC.
+func (c *Client) broadcastPanic(urgent bool) {
 	m := &Panic{Instance: c.current.number, Timestamp: c.pending.request.Timestamp, Again: c.attempt.panicked || urgent}
 	if c.kind().Final {
 		c.call()
@@ -51,7 +56,7 @@ func (c *Client) sendPanic(urgent bool) {
 	clear(c.attempt.proofSent)
 	c.attempt.panicked, c.attempt.lastSentAt = true, c.env.Now()
 	c.timers.stop(c.env)
-	c.timers.timerID = c.env.SetTimer(wait, timerPanic, c.pending.request.Timestamp)
+	c.setTimer(wait, timerPanic)
 }
 
 // panicEarly sends the first PANIC without waiting for the timeout, unless the current instance is a Backup.
@@ -127,8 +132,7 @@ func (c *Client) onStandBy(from protocols.NodeID, m *standBy) {
 		from); len(c.attempt.standBySenders) == protocols.WeakQuorum(c.cfg.F) {
 		c.noteStopped(c.current.number)
 		c.timers.stop(c.env)
-		c.timers.timerID = c.env.SetTimer(max(c.timers.panicTimeout, c.timeoutCap()), timerPanic,
-			c.pending.request.Timestamp)
+		c.setTimer(max(c.timers.panicTimeout, c.timeoutCap()), timerPanic)
 	}
 }
 

@@ -39,6 +39,8 @@ const (
 // Invariant: the retry timer runs only while the probing flag is set.
 type requestTimers struct {
 	retry probe.Retry
+	// untilBackstop is Client.untilBackstop, bound once to save an allocation per request.
+	untilBackstop func() time.Duration
 	// timerID identifies the PANIC timer. While the client is probing, it instead identifies the timer that extends the
 	// wait for replies to a probe.
 	timerID      protocols.TimerID
@@ -226,7 +228,7 @@ func (c *Client) startTimers() {
 	c.timers.stop(c.env)
 	_, panicAfter := c.timeouts()
 	c.timers.panicTimeout = max(panicAfter, 2*c.timeoutCap())
-	c.timers.timerID = c.env.SetTimer(c.timers.panicTimeout, timerPanic, c.pending.request.Timestamp)
+	c.setTimer(c.timers.panicTimeout, timerPanic)
 }
 
 // startProbing sets the timer after which the client probes, retransmits and panics.
@@ -253,6 +255,7 @@ func (c *Client) startProbing() {
 	c.attempt.retryStarted = true
 	c.timers.retry = probe.NewRetry(c.env, probe.Config{
 		Replicas: c.cfg.Replicas, Timeout: resend, Max: limit, Need: need, Timer: timerResend, Host: c.host,
+		UntilBackstop: c.timers.untilBackstop,
 	})
 	c.timers.retry.Start(c.pending.request.Timestamp, to, 0)
 	if !c.attempt.called {
@@ -273,7 +276,7 @@ func (c *Client) onBusy(from protocols.NodeID, m *probe.Busy) {
 	// replies.
 	if c.timers.probing && c.timers.timerID != 0 && measuring && c.latencies.probeTimestamp == 0 {
 		c.env.CancelTimer(c.timers.timerID)
-		c.timers.timerID = c.env.SetTimer(c.latencies.lastRoundTrip, timerResend, c.pending.request.Timestamp)
+		c.setTimer(c.latencies.lastRoundTrip, timerResend)
 	}
 	switch {
 	case m.Leads:
@@ -319,7 +322,8 @@ func (c *Client) onResendTimer(t protocols.Timer) {
 		// The probe is still unanswered, so the round trip may exceed the timeout. Wait longer, because another probe
 		// would only queue behind this one.
 		extension := min(probeWaitExtensionFactor*c.env.Now().Sub(c.attempt.startedAt), 2*c.timeoutCap())
-		c.timers.probeWaitExtended, c.timers.timerID = true, c.env.SetTimer(extension, timerResend, t.Arg)
+		c.timers.probeWaitExtended = true
+		c.setTimer(extension, timerResend)
 		return
 	}
 	to, now := c.timers.retry.OnTimeout(t, c.cfg.Replicas), c.env.Now()
@@ -339,7 +343,7 @@ func (c *Client) onResendTimer(t protocols.Timer) {
 		if len(to) == c.cfg.N { // no earlier copy of the request is still queued
 			c.call()
 		}
-		c.timers.timerID = c.env.SetTimer(max(panicAfter-resend, waited/(latencyMargin-1)), timerPanic, t.Arg)
+		c.setTimer(max(panicAfter-resend, waited/(latencyMargin-1)), timerPanic)
 	}
 }
 
@@ -349,7 +353,7 @@ func (c *Client) onPanicTimer() {
 		waited := min(c.env.Now().Sub(c.attempt.startedAt), c.timeoutCap())
 		c.timers.panicTimeout = max(c.timers.panicTimeout, latencyMargin*c.expectedLatency(), waited)
 		if left := latencyMargin*c.expectedLatency() - c.env.Now().Sub(c.attempt.startedAt); left > 0 {
-			c.timers.timerID = c.env.SetTimer(left, timerPanic, c.pending.request.Timestamp)
+			c.setTimer(left, timerPanic)
 			return
 		}
 	}

@@ -224,6 +224,11 @@
 //     answers the request itself, so HERE is sent only if the request is in the init history. BUSY reports a request as
 //     held only if it is queued or in the history. Chain cannot repeat a reply, so its head and tail report no progress
 //     for an executed request that the client must retransmit (Replica.needsRetransmission).
+//  25. A request that has waited eight times client_timeout_max (probe.Bound), in all instances together, sends an
+//     urgent PANIC, and repeats it once per client_timeout_max. Nothing postpones this backstop, so decisions 7, 19 and
+//     20 cannot keep a request in a fast instance. With adaptive switching, the repeated PANIC also keeps correct
+//     replicas from voting to end a Backup, whichever instance it names. The inner client has the backstop of package
+//     probe, so that Backup orders the request.
 //
 // # Decisions: tuning
 //

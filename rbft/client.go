@@ -171,7 +171,7 @@ func (x *client) takeRetryTimer() *probe.Retry {
 	}
 	r := probe.NewRetry(x.env, probe.Config{
 		Replicas: x.cfg.Replicas, Timeout: x.timeout, Max: x.maxTimeout,
-		Need: x.quorum, Reports: true, Timer: timerClient, Host: x.host,
+		Need: x.quorum, Reports: true, FirstCopySuffices: true, Timer: timerClient, Host: x.host,
 	})
 	return &r
 }

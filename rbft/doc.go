@@ -125,8 +125,8 @@
 //     from the fourth attempt on. Queries and votes are repeated at the measured pace, and never while the previous
 //     copy is queued.
 //   - A client probes instead of retransmitting (package probe). A node that holds a request gets it ordered or votes
-//     against the master, so only nodes that lack it get the body again. A node that holds pending_max requests or 256
-//     MiB refuses more with BUSY (intake.go).
+//     against the master, so only nodes that lack it get the body again, until the client's backstop expires. A node
+//     that holds pending_max requests or 256 MiB refuses more with BUSY (intake.go).
 //   - A client with several requests to make starts with one open request, and adapts that limit (type client). While
 //     no node answers its probes, it probes only for its oldest request.
 //

@@ -102,11 +102,17 @@ func (s *sensorLoad) longestWait(now protocols.Time) time.Duration {
 
 // addSensors adds one client process.
 func addSensors(t *testing.T, w *cluster.World, first protocols.NodeID, count int, period time.Duration) *sensorLoad {
+	load := &sensorLoad{period: period}
+	addProcess(t, w, first, count, load)
+	return load
+}
+
+// addProcess adds a client process on a host of its own.
+func addProcess(t *testing.T, w *cluster.World, first protocols.NodeID, count int, load protocols.Load) {
 	options, err := protocols.ResolveOptions(w.Entry.Options, w.Options)
 	require.NoError(t, err)
 	host, err := w.Sim.AddHost(netsim.HostSpec{})
 	require.NoError(t, err)
-	load := &sensorLoad{period: period}
 	cfg := protocols.Config{Cluster: cluster.ID, N: w.N, F: w.F, Replicas: protocols.Replicas(w.N), Options: options}
 	require.NoError(t, w.Sim.AddClients(netsim.ClientsSpec{
 		Host: host, First: first, Count: count, Load: load,
@@ -116,7 +122,6 @@ func addSensors(t *testing.T, w *cluster.World, first protocols.NodeID, count in
 			return w.Entry.NewClient(&own)
 		},
 	}))
-	return load
 }
 
 // The first f replicas ignore some devices. They serve 50 other devices per second, each of which sends only once

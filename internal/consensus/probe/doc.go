@@ -19,10 +19,21 @@
 //
 // If a replica is known to answer probes, a late answer alone does not make the client retransmit to it.
 //
+// # The backstop
+//
+// Liveness rests on one rule. Every four times Config.Max, raised for a slow network (see [Bound]), an open request is
+// retransmitted to all replicas (Retry.fireBackstop). No answer, redirection or other request postpones that, and the
+// Retry never sets a timer beyond it. Only a replica whose copy is still in the local send queue is skipped. A replica
+// that has the request suspects the leader after a fixed number of its own timeouts (Progress.Unfair).
+//
+// All other rules of this package only choose an earlier time for the retransmission. Several depend on latencies or
+// completions that a faulty leader controls. If a fault in them lets a leader gain time, do not add another rule: the
+// backstop already bounds that gain.
+//
 // # The budget of a host
 //
 // The clients of one process share a [Host], which limits their probes. Before OnTimeout, a client calls
-// Retry.Postpone. That call delays the probe, and thus the retransmission, except in three cases:
+// Retry.Postpone. Until the backstop expires, that call delays the probe and the retransmission, except in three cases:
 //
 //   - The request has a turn, which is a temporary permission to probe. The host gives out turns once none of its
 //     requests has completed for half a timeout. Turns begin at least a quarter of Config.Max apart, and last for twice
@@ -59,8 +70,8 @@
 //     whatever its usual latency.
 //
 // A leader that wants to ignore a request without being noticed must therefore delay many other requests.
-// Alternatively, faulty clients must issue one in 16 of the requests. Even then, the client retransmits after at most
-// twice Config.Max. In a fast instance of package abstract, the limit is eight times Config.Max (Retry.deferralLimit).
+// Alternatively, faulty clients must issue one in 16 of the requests. Even then, a request that may probe is
+// retransmitted after twice Config.Max (Retry.deferralLimit), and any other by the backstop.
 //
 // Peers of an older release never get these messages. Their silence leads to plain retransmissions.
 //
@@ -68,7 +79,7 @@
 // leader sends small batches if its backlog is in the network.
 //
 // With Config.Reports, a client also waits for a replica to work through its inbox before the client retransmits to
-// that replica. This wait lasts at most 64 times Config.Max. A faulty replica can thereby delay only the
+// that replica. This wait ends with the backstop. A faulty replica can thereby delay only the
 // retransmissions to itself, because the correct replicas are enough to answer a probe.
 //
 // # Measured round trips

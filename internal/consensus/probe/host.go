@@ -116,13 +116,19 @@ func (r *Retry) recoveredByProbe(now protocols.Time) bool {
 }
 
 // Postpone delays a probe that is due if the [Host] does not allow it yet. It reports whether it consumed the timer t;
-// if not, the caller passes t to OnTimeout. A request is retransmitted only after a probe, so postponing probes also
-// limits retransmissions.
+// if not, the caller passes t to OnTimeout. Until the backstop expires, a request is retransmitted only after a probe, so
+// postponing probes also limits retransmissions.
 func (r *Retry) Postpone(t protocols.Timer) bool {
-	if !r.ownsTimer(t) || r.waitAfterProbe == 0 || r.cfg.Host.admitProbe(r, r.env.Now()) {
+	switch {
+	case !r.ownsTimer(t) || r.isBackstopDue():
 		return false
+	case r.remainingDelay > 0: // the timer was set for the backstop, which a longer round trip has moved since
+		r.setTimer(r.remainingDelay)
+	case r.waitAfterProbe == 0 || r.cfg.Host.admitProbe(r, r.env.Now()):
+		return false
+	default:
+		r.Hold()
 	}
-	r.Hold()
 	return true
 }
 
@@ -139,5 +145,5 @@ func (r *Retry) Hold() {
 	if h := r.cfg.Host; h.probeTurnHolder == nil && h.nextTurnFor(r) > now {
 		next = min(next, h.nextTurnFor(r).Sub(0))
 	}
-	r.timer = r.env.SetTimer(next-now.Sub(0), r.cfg.Timer, r.timestamp)
+	r.setTimer(next - now.Sub(0))
 }

@@ -41,10 +41,16 @@ type Config struct {
 	// The client may therefore skip the retransmission after its first two timeouts. It may also skip it while the
 	// request has waited less than four times the usual latency. See also Retry.isCopyInFlight and Retry.awaitsAnswer.
 	Reports bool
+	// FirstCopySuffices is set if a request's first transmission already makes all correct replicas wait for it. That
+	// doubles the period of the backstop.
+	FirstCopySuffices bool
 	// Timer is the Kind of the timers that the Retry sets. Their Arg is the timestamp of the request.
 	Timer uint32
 	// Host limits the probes of all clients in the process. If it is nil, the Retry gets a Host of its own.
 	Host *Host
+	// UntilBackstop, if set, replaces the Retry's backstop with the caller's, and returns the time left until that
+	// expires. The Retry's timer fires by then, and the caller must check its backstop before it passes the timer on.
+	UntilBackstop func() time.Duration
 	// Early, if set, is a fault injection point that makes the timer fire after a quarter of its duration.
 	Early *protocols.Point
 }
@@ -66,6 +72,9 @@ type Retry struct {
 	wasUnanswered     bool           // see Unanswered
 	timer             protocols.TimerID
 	peers             []peer // per-replica state; empty until the request is late
+
+	backstopStartedAt protocols.Time // start of the current period of the backstop
+	remainingDelay    time.Duration  // the part of the current wait that lies beyond the backstop's deadline
 
 	invokedAt    protocols.Time // startedAt minus any time spent in other protocol instances; see Backdate
 	overdueRound int            // the first round that probed after the request had waited for Config.Max, or 0
@@ -113,6 +122,7 @@ func (r *Retry) Start(timestamp uint64, to protocols.NodeID, extra time.Duration
 	r.roundCount, r.noRetransmitUntil, r.wasUnanswered, r.invokedAt, r.overdueRound = 0, 0, false, now, 0
 	r.mayProbeUntil, r.reportsLongWait = 0, r.cfg.Host.requestCount%requestsPerWaitSample == 0
 	r.cfg.Host.requestCount++
+	r.backstopStartedAt = now
 	r.roundLength = min(max(r.cfg.Timeout+extra, timeoutFactor*r.usualLatency), r.maxWait())
 	r.startRound(r.roundLength)
 }
@@ -195,7 +205,8 @@ func (r *Retry) startRound(wait time.Duration) {
 	if left := r.untilOverdue(); !fixedRounds && r.waitAfterProbe > 0 && r.overdueRound == 0 && left < wait {
 		delay = max(left, 0)
 	}
-	r.timer, r.postponed = r.env.SetTimer(delay, r.cfg.Timer, r.timestamp), false
+	r.postponed = false
+	r.setTimer(delay)
 }
 
 // untilOverdue returns the time left until the request has waited for Config.Max. A probe is sent at that moment,
@@ -269,15 +280,18 @@ func (r *Retry) isCongested() bool {
 	return r.cfg.Need > 0 && n >= max(r.cfg.Need, 2)
 }
 
-// OnTimeout handles a timer, and returns the replicas to which the client must retransmit now. The result is a subset
-// of the given group, and may be empty. It excludes replicas that have just confirmed an earlier copy of the request,
-// or for which a copy is still queued.
+// OnTimeout handles a timer, and returns the replicas to which the client must retransmit now. The result may be empty.
+// Normally it is the given group without the replicas that have just confirmed an earlier copy of the request, or for
+// which a copy is still queued. The backstop ignores both the group and the confirmations.
 func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group {
 	if !r.ownsTimer(t) {
 		return nil
 	}
 	r.initPeers()
 	now := r.env.Now()
+	if r.isBackstopDue() {
+		return r.fireBackstop(now)
+	}
 	if r.waitAfterProbe > 0 {
 		r.sendProbe(now)
 		return nil
@@ -292,11 +306,15 @@ func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group
 		if r.needsNoCopy(id) || r.isCopyInFlight(id) || r.awaitsAnswer(id) || r.isCopyQueued(id) {
 			to = to.Without(id)
 		} else {
-			r.peers[id].sentAt, r.peers[id].hasCopy, r.peers[id].resentRound, r.sentAt = now, true, r.roundCount, now
+			r.recordRetransmission(id, now)
 		}
 	}
 	r.backOff()
 	return to
+}
+
+func (r *Retry) recordRetransmission(to protocols.NodeID, now protocols.Time) {
+	r.peers[to].sentAt, r.peers[to].hasCopy, r.peers[to].resentRound, r.sentAt = now, true, r.roundCount, now
 }
 
 // sendProbe sends the probe of the current round.
@@ -314,7 +332,8 @@ func (r *Retry) sendProbe(now protocols.Time) {
 	r.probedAt = now
 	r.rtt.recordProbe(now, r.Round(), len(r.cfg.Replicas))
 	r.env.Multicast(r.cfg.Replicas, &Probe{Timestamp: r.timestamp, Waited: int64(waited), Round: r.Round()})
-	r.timer, r.waitAfterProbe = r.env.SetTimer(r.waitAfterProbe, r.cfg.Timer, r.timestamp), 0
+	r.setTimer(r.waitAfterProbe)
+	r.waitAfterProbe = 0
 }
 
 // shouldDefer reports, at the end of a round, whether a retransmission would be useless.
@@ -411,6 +430,6 @@ func (r *Retry) countAnswer(m *Busy) {
 	}
 	if r.roundCount == r.overdueRound && r.cfg.Reports && r.Starved() { // further answers cannot change the outcome
 		r.env.CancelTimer(r.timer)
-		r.timer = r.env.SetTimer(0, r.cfg.Timer, r.timestamp)
+		r.setTimer(0)
 	}
 }

@@ -20,13 +20,14 @@ const (
 	Omit        = "omit-layer"
 	SlowDown    = "slow-down"
 	TimedClient = "timed-client"
+	Trickle     = "trickle"
 )
 
 // Attacks returns the attacks of this package. It omits an attack if protocol e defines its own attack with the same
 // name.
 func Attacks(e *protocols.Entry) []protocols.Attack {
 	own := slices.Concat(e.Attacks, e.ClientAttacks)
-	all := []protocols.Attack{censorAttack(), omitAttack(), slowDownAttack(), timedClientAttack()}
+	all := []protocols.Attack{censorAttack(), omitAttack(), slowDownAttack(), timedClientAttack(), trickleAttack()}
 	return slices.DeleteFunc(all, func(a protocols.Attack) bool {
 		return slices.ContainsFunc(own, func(o protocols.Attack) bool { return o.Name == a.Name })
 	})
