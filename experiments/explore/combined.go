@@ -118,6 +118,9 @@ func (sp *Space) drawCombinedSchedule(seed int64, st Strategy) Schedule {
 	}
 	if d.percentChance(o.timedClientPercent) {
 		addTimedClient(s, f.byzantine, sp.randomStream(seed, "timed client"))
+		if links := sp.randomStream(seed, "links"); s.Transport == "stream" && s.Gossip == nil && links.oneIn(3) {
+			narrowReplicaLinks(s, links)
+		}
 	}
 	// Count how many more replicas may be faulty. Exceeding f would void the guarantees of an XFT protocol (anarchy).
 	spare := s.F - len(f.byzantine)

@@ -81,6 +81,17 @@ func addTimedClient(s *scenario.Scenario, byzantine []int, d draw) {
 	s.Clients++
 }
 
+// narrowReplicaLinks gives the replicas much slower links than the clients, and enlarges the requests of the timed client
+// that was added last. A request that every replica forwards to all others then takes up to a third of the links' time.
+func narrowReplicaLinks(s *scenario.Scenario, d draw) {
+	const timePerByte = 8 * time.Second / 25_000_000
+	s.Topology, s.Transport = "lan-25mbit", oneOf(d, "stream", "tcp")
+	bytes := int(d.logUniform(4<<10, 256<<10))
+	forwardTime := time.Duration(bytes*(s.N-1)) * timePerByte
+	set := s.Adversaries[len(s.Adversaries)-1].Options.Set
+	set["bytes"], set["gap"] = strconv.Itoa(bytes), max(80*time.Millisecond, 3*forwardTime).Round(time.Millisecond).String()
+}
+
 // victimMask draws up to f correct replicas, and returns their bit mask as a decimal string. If "leaders" is true,
 // victimMask picks the replicas with the lowest ids, which are the first to lead.
 func (d draw) victimMask(s *scenario.Scenario, byzantine []int, leaders bool) string {

@@ -57,6 +57,9 @@ func (sp *Space) Draw(seed int64) Schedule {
 	if st.Name == devicesStrategy {
 		return sp.drawDevicesSchedule(seed, st)
 	}
+	if st.Name == backstopStrategy {
+		return sp.drawBackstopSchedule(seed, st)
+	}
 	if st.Name == followersStrategy {
 		return sp.drawFollowersSchedule(seed, st)
 	}

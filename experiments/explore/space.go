@@ -224,7 +224,7 @@ func (sp *Space) chooseStrategies(names []string) error {
 // returns nil if the user selected strategies by name.
 //
 // If the user has set any option with [Space.Fix], the strategies "throughput" and "devices" are omitted, because their
-// limits assume default options. If that option is not "edge", the strategies that combine features are omitted too.
+// limits assume default options. If that option is not "edge", the strategies that set checks.timely are omitted too.
 func (sp *Space) periodicStrategies() []Strategy {
 	if !sp.isCluster() || sp.strategyFilter != "" {
 		return nil
@@ -232,7 +232,7 @@ func (sp *Space) periodicStrategies() []Strategy {
 	var list []Strategy
 	tuned := slices.ContainsFunc(sp.fixedOptions, func(o string) bool { return !strings.HasPrefix(o, edge.Name+"=") })
 	for _, st := range strategies {
-		needsDefaults := st.checksThroughput || st.Name == devicesStrategy || st.odds != nil && tuned
+		needsDefaults := st.checksThroughput || st.Name == devicesStrategy || st.checksTimeliness() && tuned
 		if st.seedPeriod > 0 && (!needsDefaults || len(sp.fixedOptions) == 0) && sp.whyUnusable(st) == "" {
 			list = append(list, st)
 		}
@@ -245,7 +245,7 @@ func (sp *Space) whyUnusable(s Strategy) string {
 	if s.usesPriorities || sp.testsGossip { // priority and gossip strategies are useful even without Byzantine replicas
 		return ""
 	}
-	if s.odds != nil && !sp.supportsFeatureCombinations() {
+	if s.checksTimeliness() && !sp.supportsFeatureCombinations() {
 		return "its invariants are stated only for " + strings.Join(timelyProtocols, ", ")
 	}
 	if s.Name == portalsStrategy && !sp.hasMarket {

@@ -51,6 +51,9 @@ type Strategy struct {
 	seedPeriod, seedOffset int64
 }
 
+// checksTimeliness reports whether the strategy's schedules set checks.timely.
+func (s *Strategy) checksTimeliness() bool { return s.odds != nil || s.Name == backstopStrategy }
+
 var (
 	nodeFaultKinds = []string{"crash", "pause", "slow-disk", "disk-corrupt", "disk-error", "disk-full", "isolate", "clock", "disk-misdirect"}
 	pathFaultKinds = []string{"partition", "isolate", "slow-link", "loss", "duplicate", "reorder", "corrupt", "capacity", "clog"}
@@ -134,6 +137,10 @@ var strategies = []Strategy{
 	{
 		Name: invariantSlowLeader, weight: 10, seedPeriod: 40, seedOffset: 29, odds: &slowLeaderOdds,
 		Doc: "as combined, with edge and replicas that slow down gradually; for RBFT only",
+	},
+	{
+		Name: backstopStrategy, weight: 10, seedPeriod: 200, seedOffset: 100,
+		Doc: "a closed loop with hundreds of clients per process, and leaders that slow down at any pace",
 	},
 	{Name: Throughput, Doc: "default options and a steady load: after faults, or with Byzantine replicas that do not lead, the declared share of the fault-free rate is reached", weight: 10, checksThroughput: true, seedPeriod: throughputSeedPeriod},
 }

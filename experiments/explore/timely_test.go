@@ -66,6 +66,11 @@ func TestTimelyInvariantsSeparateCorrectFromMisconfiguredProtocols(t *testing.T)
 			`duration: 1s, adversaries: [{nodes: [0], attack: censor-clients, options: {every: 4, drops: relayed, probes: held}}]`,
 		},
 		{
+			"liveness", pbft.Protocol(),
+			map[string]int64{"client_timeout_max": 60 * minute, "client_timeout": 10 * minute},
+			`duration: 1s, adversaries: [{nodes: [0], attack: trickle, options: {gap: 3m}}]`,
+		},
+		{
 			"following", xpaxos.Protocol(),
 			map[string]int64{"client_timeout_max": 10 * minute},
 			`window: {measure: 1s, warmup: 0s}, f: 2, gossip: {content: blocks, nodes: 1, round: 100ms},
@@ -83,6 +88,23 @@ adversaries: [{nodes: [0, 1], attack: omit-layer, options: {layer: 1, victims: 2
 			require.Equal(t, NoProgress, out.Verdict, out.String())
 			require.Equal(t, tt.invariant, out.Invariant, out.String())
 		})
+	}
+}
+
+func TestBackstopBoundIsTheDocumentedOne(t *testing.T) {
+	for protocol, want := range map[string]time.Duration{
+		"pbft":   (160 + 2) * time.Second,
+		"chain":  (224 + 8 + 2) * time.Second,
+		"xpaxos": (32 + 2*(96+2)) * time.Second, // replica 0 leads two of the three groups
+		"rbft":   maxTimelyWait,
+	} {
+		sp, err := NewSpace(simCatalog(), protocol)
+		require.NoError(t, err)
+		s, err := scenario.Parse("test.yaml",
+			[]byte(`{protocol: `+protocol+`, checks: {timely: true}, adversaries: [{nodes: [0], attack: trickle}]}`))
+		require.NoError(t, err)
+		require.NoError(t, s.Resolve(sp.catalog))
+		require.Equal(t, want, Bound(s.Entry(), s), protocol)
 	}
 }
 
