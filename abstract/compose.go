@@ -49,6 +49,9 @@ func Compose(name, doc, paper string, kinds ...Kind) protocols.Entry {
 			return []protocols.Observer{newHistoryChecker(c, kinds, correct)}
 		},
 	}
+	if slices.ContainsFunc(kinds, func(k Kind) bool { return k.Sequential }) {
+		allowForSequentialPath(e.Options)
+	}
 	e.Attacks, e.ClientAttacks = attacks(e.Messages), clientAttacks(kinds, e.Messages)
 	for i := range kinds {
 		if inner := kinds[i].Inner; inner != nil { // a composition needs at least as many replicas as its Backup
@@ -65,6 +68,19 @@ func Compose(name, doc, paper string, kinds ...Kind) protocols.Entry {
 		e.Attacks = append(e.Attacks, kinds[i].Attacks...)
 	}
 	return e
+}
+
+// allowForSequentialPath raises the derived timeouts for a Kind that is Sequential. One hop takes as long as a whole
+// batch. client_timeout_max caps a client's first timeout, so it must exceed the latency of the whole path.
+func allowForSequentialPath(options []protocols.Option) {
+	for i := range options {
+		switch o := &options[i]; o.Name {
+		case "delta":
+			o.Batches = 1
+		case "client_timeout_max":
+			o.Passes = 2
+		}
+	}
 }
 
 // optionsOf returns the options that kind k adds to the composition. If a fast instance has tunable options, the

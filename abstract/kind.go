@@ -31,6 +31,9 @@ type Kind struct {
 	// Queues indicates that one replica orders the requests of all clients, so that a client may wait for its answer
 	// even without faults.
 	Queues bool
+	// Sequential indicates that a batch passes through the replicas in sequence. Derived timeouts then allow for the
+	// length of that path, and for the time to transmit the batch at each hop.
+	Sequential bool
 	// Responds indicates that every replica answers clients by Replica.Respond, so that it can repeat a lost answer
 	// without getting the request again.
 	Responds bool

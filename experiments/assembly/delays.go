@@ -23,6 +23,9 @@ const (
 	frequentLossPPM = 1000
 	// requestBytes is the size of a marketplace request with its authenticator, batchBytes the size of a small batch.
 	requestBytes, batchBytes = 256, 4096
+	// maxBatchRequests caps the queue for which derived timeouts allow, because they also delay the detection of a crash.
+	// It is the default size of a batch. Behind a longer queue, probes find progress.
+	maxBatchRequests = 64
 )
 
 // sharedParts caches the embedded profiles for Delays, which runs for every cell of a suite.
@@ -67,6 +70,10 @@ func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	clientWait += uplink + radio.client + radio.replica
 	d := scenario.Delays{Replica: fsync + replicaWait + maxTransferDelay(t, replicas, replicas, int64(s.N-1)*max(size, batchBytes), frequentLossPPM)}
 	d.Client = max(d.Replica, fsync+clientWait+maxTransferDelay(t, clients, replicas, int64(s.N)*size, 1))
+	// Unlike d.Replica, a hop omits the wait for a shared channel. A pass meets that backlog once, not at every replica.
+	hop := fsync + 2*radio.replica + maxTransferDelay(t, replicas, replicas, 0, frequentLossPPM)
+	d.Batch = maxTransmitTime(t, replicas, min(s.ActiveClients(), maxBatchRequests)*size)
+	d.Pass = 2*d.Client + d.Batch + time.Duration(s.N-1)*(hop+d.Batch)
 	d.Expected = estimatePerformance(s, t, replicas, costs.Replica(replicas[0]), medianSync, radio)
 	d.Expected.Stall = d.Client + d.Replica
 	return d, nil
@@ -76,12 +83,19 @@ func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 // Both directions of a path count, because every message is answered.
 func maxTransferDelay(t *topology.Topology, from, to []int, bytes, lossPPM int64) (longest time.Duration) {
 	for _, i := range from {
-		var transmit time.Duration
-		if rate := t.Places[i].Link.Up; rate > 0 {
-			transmit = time.Duration(bytes*8_000_000/rate) * time.Microsecond
-		}
+		transmit := maxTransmitTime(t, []int{i}, bytes)
 		for _, j := range to {
 			longest = max(longest, transmit+tailDelay(t, i, j, lossPPM), transmit+tailDelay(t, j, i, lossPPM))
+		}
+	}
+	return longest
+}
+
+// maxTransmitTime returns the time that the slowest private link among the places needs to send the given bytes.
+func maxTransmitTime(t *topology.Topology, places []int, bytes int64) (longest time.Duration) {
+	for _, i := range places {
+		if rate := t.Places[i].Link.Up; rate > 0 {
+			longest = max(longest, time.Duration(bytes*8_000_000/rate)*time.Microsecond)
 		}
 	}
 	return longest

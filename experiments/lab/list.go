@@ -61,7 +61,7 @@ type listedOption struct {
 	Default string `json:"default"`
 	Allowed string `json:"allowed"`
 	Doc     string `json:"doc"`
-	// AtLeast is the lower bound of a topology-dependent timeout, as a formula in the delays R and C of
+	// AtLeast is the lower bound of a topology-dependent timeout, as formulas in the delays R, C, B and P of
 	// docs/concepts/timeouts.md.
 	AtLeast string `json:"at_least,omitempty"`
 	// Tune lists the values that edgebft tune tries.
@@ -257,6 +257,12 @@ func describeOptions(decl []protocols.Option) []listedOption {
 			terms = append(terms, fmt.Sprintf("%dC", d.ClientHops))
 		}
 		o.AtLeast = strings.Join(terms, "+")
+		if d.Batches > 0 {
+			o.AtLeast += fmt.Sprintf(", %dB", d.Batches)
+		}
+		if d.Passes > 0 {
+			o.AtLeast += fmt.Sprintf(", %dP", d.Passes)
+		}
 		for _, v := range d.Tune {
 			o.Tune = append(o.Tune, d.Format(v))
 		}
@@ -291,11 +297,14 @@ func printDetails(w IO, l listEntry) error {
 	if len(l.Options) == 0 {
 		return nil
 	}
-	rows, legend := make([][]string, len(l.Options)), ""
+	rows, legend, passLegend := make([][]string, len(l.Options)), "", ""
 	for i, o := range l.Options {
 		if o.AtLeast != "" {
 			o.Default = fmt.Sprintf("max(%s, %s)", o.Default, o.AtLeast)
 			legend = "R and C are the topology's worst-case message delays between replicas, and between a client and a replica.\n"
+		}
+		if strings.ContainsAny(o.AtLeast, "BP") {
+			passLegend = "B is the time to transmit a batch, and P the time for it to pass through all replicas.\n"
 		}
 		if len(o.Tune) > 0 {
 			o.Doc += "; tunable: " + strings.Join(o.Tune, ", ")
@@ -305,7 +314,7 @@ func printDetails(w IO, l listEntry) error {
 	if err := sweep.WriteTable(w.Out, []string{"option", "default", "allowed", "description"}, rows); err != nil {
 		return err
 	}
-	_, err := io.WriteString(w.Out, legend)
+	_, err := io.WriteString(w.Out, legend+passLegend)
 	return err
 }
 

@@ -56,6 +56,30 @@ func TestDerivedTimeoutsFollowLinksDisksAndSize(t *testing.T) {
 	}
 }
 
+func TestChainServesAsItselfWithDerivedTimeouts(t *testing.T) {
+	for name, keys := range map[string]string{
+		"queue at the head": "topology: nb-iot, clients: 16, client_hosts: 16, workload: {request_bytes: 17kB}, duration: 20m",
+		"long chain":        "topology: wan, f: 10, clients: 1024, portals: 1, workload: {app: savs}, duration: 20s",
+	} {
+		got := simulate(t, "{protocol: chain, "+keys+"}", Options{}).Result
+		require.Positive(t, got.Committed, name)
+		require.Empty(t, got.Switches, name)
+	}
+}
+
+// Longer timeouts would delay the detection of a crash.
+func TestChainDerivesTheTimeoutsOfQuorumOnLANAndWiFi(t *testing.T) {
+	for _, topology := range []string{"lan", "site-2.4ghz", "site-5ghz", "site-wired"} {
+		for _, size := range []string{"n: 4, clients: 1", "n: 7, clients: 1024", "n: 31, clients: 256"} {
+			text := "{topology: " + topology + ", " + size + ", protocol: chain}"
+			chain, quorum := resolveText(t, text).Options.Resolved, resolveText(t, text, "protocol=quorum").Options.Resolved
+			for _, option := range []string{"delta", "client_timeout_max"} {
+				require.Equal(t, quorum.Duration(option), chain.Duration(option), "%s of %s", option, text)
+			}
+		}
+	}
+}
+
 func TestLongTimingMultipliesOnlyTimeoutsThatAreLeftOut(t *testing.T) {
 	o := resolveText(t, "{protocol: rbft, topology: t1-site, timing: long, options: {client_timeout: 1s}}").Options.Resolved
 	require.Equal(t, 64*530*time.Millisecond, o.Duration("resend"))

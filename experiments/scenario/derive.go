@@ -35,13 +35,28 @@ type Delays struct {
 	// Replica is the delay between two replicas. Client is the delay between a client and a replica; it is never less
 	// than Replica.
 	Replica, Client time.Duration
+	// Batch is the time that the slowest replica needs to transmit a batch with one request of each active client, up to
+	// a cap. Pass is the latency of a request that waits for such a batch, and then passes through all replicas in sequence.
+	Batch, Pass time.Duration
 	// Expected is the estimated common-case performance, which is used to size the workload.
 	Expected workloads.Estimate
 }
 
 // requestLatency estimates the latency of a request in an idle cluster: one hop to the replicas, three protocol phases,
-// and one hop back.
-func (d Delays) requestLatency() time.Duration { return 3*d.Replica + 2*d.Client }
+// and one hop back. If the protocol's options allow for a pass through all replicas, it is at least that long.
+func (d Delays) requestLatency(options []protocols.Option) time.Duration {
+	latency := 3*d.Replica + 2*d.Client
+	if slices.ContainsFunc(options, func(o protocols.Option) bool { return o.Passes > 0 }) {
+		return max(latency, d.Pass)
+	}
+	return latency
+}
+
+// minimumOf returns the lowest value of an option that suits the delays, or 0 if the option does not depend on them.
+func (d Delays) minimumOf(o protocols.Option) time.Duration {
+	return max(time.Duration(o.Hops)*d.Replica+time.Duration(o.ClientHops)*d.Client,
+		time.Duration(o.Batches)*d.Batch, time.Duration(o.Passes)*d.Pass)
+}
 
 // Derived timeouts, as multiples of Delays.requestLatency.
 const (
@@ -66,7 +81,7 @@ func (s *Scenario) deriveTiming(c *Catalog, app *App, defaultClients bool) error
 	}
 	timeouts := map[string]int64{}
 	for _, o := range s.entry.Options {
-		t := int64(roundUpToTwoDigits(time.Duration(o.Hops)*d.Replica + time.Duration(o.ClientHops)*d.Client))
+		t := int64(roundUpToTwoDigits(d.minimumOf(o)))
 		if s.Timing == TimingLong && o.Hops+o.ClientHops > 0 {
 			t = longTimeoutFactor * min(max(t, o.Default), math.MaxInt64/longTimeoutFactor)
 		}
@@ -77,22 +92,21 @@ func (s *Scenario) deriveTiming(c *Catalog, app *App, defaultClients bool) error
 	if err := s.deriveOptions(&s.Options, "options", timeouts); err != nil {
 		return err
 	}
+	latency := d.requestLatency(s.entry.Options)
 	if s.derivesTimeout() {
-		s.raiseDuration("workload.timeout", &s.Workload.Timeout, s.Workload.Timeout.Std(),
-			requestTimeoutFactor*d.requestLatency())
+		s.raiseDuration("workload.timeout", &s.Workload.Timeout, s.Workload.Timeout.Std(), requestTimeoutFactor*latency)
 	}
 	if s.derivesFailoverTimeout() {
-		s.raiseDuration("gateways.patience", &s.Gateways.Patience, gateway.DefaultPatience, d.requestLatency())
+		s.raiseDuration("gateways.patience", &s.Gateways.Patience, gateway.DefaultPatience, latency)
 	}
 	if s.Checks.LivenessBound == 0 {
-		s.raiseDuration("checks.liveness_bound", &s.Checks.LivenessBound, time.Minute,
-			livenessBoundFactor*d.requestLatency())
+		s.raiseDuration("checks.liveness_bound", &s.Checks.LivenessBound, time.Minute, livenessBoundFactor*latency)
 	}
 	if app == nil {
 		return nil
 	}
 	if defaultClients && app.Sessions && s.Workload.Kind == workloads.Open {
-		s.raiseClientCount(max(d.requestLatency(), 2*d.Expected.Latency))
+		s.raiseClientCount(max(latency, 2*d.Expected.Latency))
 	}
 	if err := s.deriveWorkloadStart(); err != nil {
 		return err

@@ -88,6 +88,10 @@ figures:
 thresholds:
   - {metric: backup_share, max: 0.05, where: {variant: quorum-gateway}}
   - {metric: rejected_share, max: 0.05}
+claims:
+  - id: chain-serves
+    text: without faults and with derived timeouts, Chain is not served by its Backup
+    check: {value: backup_share, where: {protocol: chain}, for_each: [protocol], except: [{variant: [crash, slow-leader]}], max: 0}
 profiles:
   full:
     cell_limit: 3m
@@ -163,6 +167,7 @@ modes:
     runs: []
     exclude: []
     thresholds: [{metric: rejected_share, max: 0.05}]
+    claims: []
     figures: [{kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, width: 7in, height: 4.4in}]
   # Four replicas have fixed loads and windows, so that the duration is known in advance. Closed loops suit any hardware.
   cluster:
@@ -203,6 +208,7 @@ modes:
       - {workload.app: [registrations, auctions, channels], clients: [16, 64]}
       - {variant: [quorum, rbft], n: 16} # for their CPU time
     thresholds: [{metric: rejected_share, max: 0.05}]
+    claims: []
     figures:
       - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {run: ""}, width: 7in, height: 4.4in}
       - {kind: peak-n, name: peak-replicas, by: variant, where: {run: [replicas, large]}}

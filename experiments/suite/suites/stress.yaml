@@ -192,6 +192,16 @@ runs:
         replica 0: {faults: [{kind: crash, at: 3s, for: 10s, nodes: [0]}]}
         replica 3: {faults: [{kind: crash, at: 3s, for: 10s, nodes: [3]}]}
         replicas 2 and 3: {f: 2, faults: [{kind: crash, at: 3s, for: 10s, nodes: [2, 3]}]}
+  # The setting of spike-peak with queues of 12 to 47 s, so that many requests outlast the backstop's first period.
+  - name: deep
+    set: {topology: lan-25mbit, workload.request_bytes: 4kB, clients: 8192, window.warmup: 120s, window.measure: 180s, checks.liveness_bound: 5m}
+    matrix:
+      protocol: [quorum, chain, rbft, xpaxos, pbft]
+  # A request passes through seven regions several times, which takes longer than the default client_timeout_max.
+  - name: long-chain
+    set: {protocol: chain, topology: wan, costs: server, portals: 1, workload.app: savs, clients: 1024, window.warmup: 20s, window.measure: 120s}
+    matrix:
+      f: [5, 10]
 exclude:
   - {protocol: [xpaxos, etcd-raft], variant: [replica 3, replicas 5 and 6]} # they have 2f+1 replicas
   - {protocol: rbft, variant: [channel-f1, channel-f2]}
@@ -208,7 +218,7 @@ profiles:
       - {protocol: [rbft, aliph, azyzzyva, zlight, jolteon, kauri, tendermint, simplex, minimmit, bullshark, spinning, prime]}
       - {protocol: [xpaxos, etcd-raft], variant: replica 3}
       - {f: 5}
-      - {run: [failover-busy, failover-limit]}
+      - {run: [failover-busy, failover-limit, deep]}
       - {run: [failover, failover-peak, degraded, contention, failback], topology: [t1-site, lan]}
       - {f: 2}
   full:
@@ -281,6 +291,20 @@ claims:
   - id: overload-channel-rising
     text: on a shared channel, each protocol keeps 85 % of its throughput from 512 to 2,048 clients
     check: {ratio: throughput, of: {run: channel, clients: 2048}, to: {run: channel, clients: 512}, for_each: [protocol, workload.app, f], min: 0.85}
+  - id: deep
+    text: behind queues of up to 47 s, each protocol keeps 85 % of its peak
+    check: {ratio: throughput, of: {run: deep}, over: peak_tput, to: {run: spike-peak}, for_each: [protocol], except: [{protocol: quorum}], min: 0.85}
+  - id: deep-quorum
+    text: behind such a queue, Quorum keeps 85 % of the peak of PBFT, its Backup
+    check: {ratio: throughput, of: {run: deep, protocol: quorum}, over: peak_tput, to: {run: spike-peak, protocol: pbft}, for_each: [protocol], min: 0.85}
+  - id: chain-serves
+    text: without faults and with derived timeouts, Chain is not served by its Backup
+    check:
+      value: backup_share
+      where: {protocol: chain, run: ["", open, thin, spike, market, channel, channel-open, deep, long-chain]}
+      for_each: [protocol]
+      except: [{timing: [fixed, long]}]
+      max: 0
   - id: overload-views
     text: overload causes no view change (Aardvark, also as the Backup of R-Aliph, changes views by design)
     check: {value: view_changes, where: {run: ["", open, market, channel, channel-open]}, for_each: [protocol], except: [{protocol: [aardvark, r-aliph, etcd-raft]}], max: 0}
@@ -297,12 +321,6 @@ claims:
       - where: {protocol: [zlight, azyzzyva], variant: nb-iot-128B}
         value: 0.464
         reason: with this seed, the instance aborts without a fault, and the switch outlasts the window
-      - where: {protocol: chain, variant: nb-iot-17kB}
-        value: 0.731
-        reason: with most seeds, the congested head is twice mistaken for crashed, and the Backup runs in the window
-      - where: {protocol: tendermint, variant: nb-iot-17kB}
-        value: 0.72
-        reason: with this seed, two rounds time out without a fault
   - id: thin-measured
     text: "on thin links, nodes that adapt from LAN timeouts reach at least 80 % of the throughput with very long timeouts"
     check: {ratio: throughput, of: {run: thin, timing: fixed}, to: {run: thin, timing: long}, for_each: [protocol, variant], min: 0.8}
