@@ -15,8 +15,8 @@ import (
 const (
 	// retransmitFactor is the period at which an open request is sent to all replicas.
 	retransmitFactor = 4
-	// repairFactor replaces retransmitFactor with Config.FirstCopySuffices. A retransmission then only repairs a loss, and
-	// behind a long queue it would take the bandwidth that serves the queue.
+	// repairFactor replaces retransmitFactor with Config.FirstCopySuffices. A retransmission then only repairs a loss,
+	// and behind a long queue it would take the bandwidth that serves the queue.
 	repairFactor = 8
 	// AbortFactor is the age at which a request aborts a fast instance of package abstract. An abort costs more than a
 	// retransmission, so it comes later.

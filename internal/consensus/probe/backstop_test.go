@@ -46,8 +46,8 @@ func drawBusy(t *rapid.T, round uint32) *Busy {
 }
 
 // Replica 0 is Byzantine, and sends any answer at any time. The others answer probes with any flags, either at once or
-// not at all. The other requests of the process complete at any pace. Only the backstop reaches replicas 1 to 3, because
-// the client offers only replica 0 for its ordinary retransmissions.
+// not at all. The other requests of the process complete at any pace. Only the backstop reaches replicas 1 to 3,
+// because the client offers only replica 0 for its ordinary retransmissions.
 func TestNoAnswerOrCompletionPostponesTheBackstop(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		maxWait := rapid.SampledFrom([]time.Duration{500 * ms, 2 * time.Second, 8 * time.Second}).Draw(t, "max")
@@ -68,6 +68,12 @@ func TestNoAnswerOrCompletionPostponesTheBackstop(t *testing.T) {
 		w.usualLatency = time.Duration(rapid.Int64Range(0, int64(time.Hour)).Draw(t, "usual latency"))
 		cfg.Host.requestCount = rapid.Uint64Range(0, 1).Draw(t, "not a sample")
 		w.Start(0, 0, 0)
+		if rapid.Bool().Draw(t, "an earlier request completed between the answers to its probe") {
+			w.sendProbe(0)
+			w.OnBusy(1, &Busy{Round: w.Round()})
+			w.Stop(false)
+			w.Start(0, 0, 0)
+		}
 		otherEnv := &clientEnv{rand: w.env.rand}
 		other := NewRetry(otherEnv, cfg)
 
@@ -91,6 +97,21 @@ func TestNoAnswerOrCompletionPostponesTheBackstop(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestLateAnswerCannotCompleteTheProbeOfAnEarlierRequest(t *testing.T) {
+	env := &clientEnv{rand: rand.New(rand.NewPCG(1, 2))}
+	r := NewRetry(env, Config{Replicas: protocols.Replicas(4), Timeout: 500 * ms, Max: 8 * time.Second, Need: 2})
+	r.Start(1, 0, 0)
+	r.OnTimeout(protocols.Timer{Arg: 1}, nil)
+	require.True(t, env.probed)
+	r.OnBusy(1, &Busy{Timestamp: 1, Round: 1})
+	r.Stop(true)
+
+	r.Start(2, 0, 0)
+	env.now = protocols.Time(8 * time.Second)
+	r.OnBusy(0, &Busy{Timestamp: 2, Round: 1})
+	require.Equal(t, 24*time.Second, r.untilBackstop())
 }
 
 func TestBackstopSkipsAReplicaOnlyWhileItsCopyIsQueued(t *testing.T) {

@@ -116,8 +116,8 @@ func (r *Retry) recoveredByProbe(now protocols.Time) bool {
 }
 
 // Postpone delays a probe that is due if the [Host] does not allow it yet. It reports whether it consumed the timer t;
-// if not, the caller passes t to OnTimeout. Until the backstop expires, a request is retransmitted only after a probe, so
-// postponing probes also limits retransmissions.
+// if not, the caller passes t to OnTimeout. Until the backstop expires, a request is retransmitted only after a probe,
+// so postponing probes also limits retransmissions.
 func (r *Retry) Postpone(t protocols.Timer) bool {
 	switch {
 	case !r.ownsTimer(t) || r.isBackstopDue():

@@ -123,6 +123,9 @@ func (r *Retry) Start(timestamp uint64, to protocols.NodeID, extra time.Duration
 	r.mayProbeUntil, r.reportsLongWait = 0, r.cfg.Host.requestCount%requestsPerWaitSample == 0
 	r.cfg.Host.requestCount++
 	r.backstopStartedAt = now
+	// The answers to an earlier request's probes are dropped. A faulty replica could otherwise complete the quorum of
+	// such a probe at any later time, and so choose the round trip.
+	r.rtt.probes = r.rtt.probes[:0]
 	r.roundLength = min(max(r.cfg.Timeout+extra, timeoutFactor*r.usualLatency), r.maxWait())
 	r.startRound(r.roundLength)
 }
