@@ -56,14 +56,22 @@ func (x *monitor) precedesSuspension(windowStart, now protocols.Time, latency ti
 	return x.announce.enabled && x.propagatedDuring(windowStart, now) && now.Sub(x.announce.suspendedSince) < 2*latency
 }
 
-// suspendAnnounceAfter suspends ANNOUNCE for four times the length of a window in which the master was slow, so that the
-// next windows can decide the vote. A window that is not significant, because it may be chance, costs at most 64 periods
-// of PROPAGATE.
-func (x *monitor) suspendAnnounceAfter(windowStart, now protocols.Time, isSignificant bool) {
-	length := 4 * now.Sub(windowStart)
-	if !isSignificant {
-		length = min(length, 64*x.limits.period)
+// suspensionPeriods is a number of monitoring periods for which ANNOUNCE is suspended. It limits the cost of a slow
+// latency window that was chance. It also limits a master that is slow only between suspensions to one period in 65.
+const suspensionPeriods = 64
+
+// suspendAnnounceAfter suspends ANNOUNCE for four times the length of a slow window, so that the next windows can
+// decide the vote. A single slow window may be chance, and costs at most suspensionPeriods.
+func (x *monitor) suspendAnnounceAfter(l *latencyWindows, now protocols.Time) {
+	length := 4 * now.Sub(l.start)
+	if !l.wasSlow {
+		length = min(length, suspensionPeriods*x.limits.period)
 	}
+	x.extendSuspension(now, length)
+}
+
+// extendSuspension suspends ANNOUNCE for at least the given time.
+func (x *monitor) extendSuspension(now protocols.Time, length time.Duration) {
 	if now >= x.announce.suspendedUntil {
 		x.announce.suspendedSince = now
 	}

@@ -90,6 +90,23 @@ func TestLatencyGapAndThroughputDecideAVoteOnlyUnderPropagate(t *testing.T) {
 	}
 }
 
+// A master can see the suspension, and be slow only outside it.
+func TestMasterThatIsSlowBetweenSuspensionsTakesLessThanDeltaAllows(t *testing.T) {
+	l := startEdgeMonitor(t)
+	x, slowPeriods := l.node, 0
+	for range 1000 {
+		x.period.orderedCounts[0], x.period.orderedCounts[1] = 1000, 1000
+		if l.Now >= x.announce.suspendedUntil {
+			x.period.orderedCounts[0] = 0
+			slowPeriods++
+		}
+		l.Now = l.Now.Add(x.limits.period)
+		x.endPeriod(l.Now)
+	}
+	require.False(t, x.votes.own.voted)
+	require.Less(t, uint64(slowPeriods), 1000-x.limits.minThroughputPerMille)
+}
+
 func TestSuspensionSendsFullBodiesToAllPeers(t *testing.T) {
 	l := startAnnouncingLane(t)
 	l.post(&slowMasterPost{until: l.Now.Add(time.Second)})

@@ -155,9 +155,10 @@
 //     congested link, it may grow by the whole round trip.
 //   - A delayed master would be replaced. So once the master fails a comparison (Δ, Ω or omega_ratio), a node uses
 //     PROPAGATE to all peers, as published. It votes only if the master fails again on samples that were all taken in
-//     that time (announce_control.go). A client that pauses only postpones the decision. Λ and the progress timeout are
-//     deadlines, and apply at once. With f > 1, up to f-1 nodes that a client omits together with the primary may still
-//     vote, which matters only if Byzantine nodes join them (decision 11).
+//     that time (announce_control.go). A client that pauses only postpones the decision. A master that is slow only
+//     between suspensions gains one period in 65 against Δ, and a third of the windows against Ω. Λ and the progress
+//     timeout are deadlines, and apply at once. With f > 1, up to f-1 nodes that a client omits together with the
+//     primary may still vote, which matters only if Byzantine nodes join them (decision 11).
 //
 // Each copy of REQUEST has only its receiver's MAC. No node checks or forwards another node's MAC, so nothing is lost.
 // Nodes accept both forms, with and without the option.

@@ -98,7 +98,7 @@ func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Durati
 	confirmed := slow && l.wasSlow && isFair
 	l.wasAnnounced = !x.propagatedDuring(l.start, now)
 	if slow {
-		x.suspendAnnounceAfter(l.start, now, l.wasSlow)
+		x.suspendAnnounceAfter(l, now)
 	}
 	if confirmed {
 		x.suspect(why)

@@ -102,7 +102,8 @@ func (p *requestPool) drop(k protocols.RequestKey, dst []Ident) []Ident {
 	return dst
 }
 
-// rejects reports whether the pool has no use for a body, because the request is done or a new body would be superseded.
+// rejects reports whether the pool has no use for a body, because the request is done or a new body would be
+// superseded.
 func (p *requestPool) rejects(id Ident) bool {
 	return p.executedRequests.has(id.key()) && (p.doneRequests.has(id.key()) || p.get(id) == nil)
 }

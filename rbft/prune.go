@@ -47,8 +47,8 @@ func (x *propagation) onStableCheckpoint(slot uint64) {
 }
 
 // pruneSuperseded frees the capacity that faulty clients occupy with bodies that will never be executed. It cannot wait
-// for a checkpoint, because a full node admits no request that would lead to one. It scans the whole pool, and therefore
-// runs at most once per resend interval.
+// for a checkpoint, because a full node admits no request that would lead to one. It scans the whole pool, and
+// therefore runs at most once per resend interval.
 func (x *propagation) pruneSuperseded() {
 	if now := x.env.Now(); now >= x.nextSupersededScanAt {
 		x.nextSupersededScanAt = now.Add(x.resendInterval)

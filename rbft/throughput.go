@@ -49,7 +49,7 @@ func (x *monitor) endPeriod(now protocols.Time) {
 			if x.propagatedDuring(x.period.start, now) {
 				x.suspect("the master orders less than the best backup")
 			}
-			x.suspendAnnounceAfter(x.period.start, now, true)
+			x.extendSuspension(now, suspensionPeriods*now.Sub(x.period.start))
 		} else {
 			x.clearSuspicion(now)
 		}
