@@ -43,9 +43,9 @@ type Option struct {
 	// sum is rounded up, and the value is never less than Default. A scenario with long timing multiplies the value
 	// further.
 	Hops, ClientHops int
-	// Batches and Passes give an option with Hops or ClientHops a further minimum, for protocols that forward a batch from
-	// replica to replica. Batches multiplies the time to transmit one batch. Passes multiplies the latency of a request that
-	// queues at the first replica and then passes through all others.
+	// Batches and Passes give an option with Hops or ClientHops a further minimum, for protocols that forward a batch
+	// from replica to replica. Batches multiplies the time to transmit one batch. Passes multiplies the latency of a
+	// request that queues at the first replica and then passes through all others.
 	Batches, Passes int
 	// Legacy names the choice that reproduces the behaviour from before this option existed. It is set only if that
 	// choice differs from Default. New scenarios always record the option, so a stored scenario without the option is old

@@ -23,8 +23,8 @@ const (
 	frequentLossPPM = 1000
 	// requestBytes is the size of a marketplace request with its authenticator, batchBytes the size of a small batch.
 	requestBytes, batchBytes = 256, 4096
-	// maxBatchRequests caps the queue for which derived timeouts allow, because they also delay the detection of a crash.
-	// It is the default size of a batch. Behind a longer queue, probes find progress.
+	// maxBatchRequests caps the queue for which derived timeouts allow, because they also delay the detection of a
+	// crash. It is the default size of a batch. Behind a longer queue, probes find progress.
 	maxBatchRequests = 64
 )
 
@@ -70,7 +70,8 @@ func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	clientWait += uplink + radio.client + radio.replica
 	d := scenario.Delays{Replica: fsync + replicaWait + maxTransferDelay(t, replicas, replicas, int64(s.N-1)*max(size, batchBytes), frequentLossPPM)}
 	d.Client = max(d.Replica, fsync+clientWait+maxTransferDelay(t, clients, replicas, int64(s.N)*size, 1))
-	// Unlike d.Replica, a hop omits the wait for a shared channel. A pass meets that backlog once, not at every replica.
+	// Unlike d.Replica, a hop omits the wait for a shared channel. A pass meets that backlog once, not at every
+	// replica.
 	hop := fsync + 2*radio.replica + maxTransferDelay(t, replicas, replicas, 0, frequentLossPPM)
 	d.Batch = maxTransmitTime(t, replicas, min(s.ActiveClients(), maxBatchRequests)*size)
 	d.Pass = 2*d.Client + d.Batch + time.Duration(s.N-1)*(hop+d.Batch)

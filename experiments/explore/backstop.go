@@ -47,7 +47,7 @@ func backstopBound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 // hasTricklingReplica reports whether a scenario has an attack to which only backstopBound applies. A protocol that
 // monitors its leader must meet the usual bound.
 func hasTricklingReplica(e *protocols.Entry, s *scenario.Scenario) bool {
-	return !monitorsLeader(e) &&
+	return guaranteesTimeliness(e) && !monitorsLeader(e) &&
 		slices.ContainsFunc(s.Adversaries, func(a scenario.Adversary) bool { return a.Attack == stealth.Trickle })
 }
 

@@ -81,8 +81,9 @@ func addTimedClient(s *scenario.Scenario, byzantine []int, d draw) {
 	s.Clients++
 }
 
-// narrowReplicaLinks gives the replicas much slower links than the clients, and enlarges the requests of the timed client
-// that was added last. A request that every replica forwards to all others then takes up to a third of the links' time.
+// narrowReplicaLinks gives the replicas much slower links than the clients, and enlarges the requests of the timed
+// client that was added last. A request that every replica forwards to all others then takes up to a third of the
+// links' time.
 func narrowReplicaLinks(s *scenario.Scenario, d draw) {
 	const timePerByte = 8 * time.Second / 25_000_000
 	s.Topology, s.Transport = "lan-25mbit", oneOf(d, "stream", "tcp")

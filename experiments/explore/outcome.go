@@ -138,8 +138,9 @@ func CalmAt(s *scenario.Scenario) time.Duration {
 // The general bound assumes that backoff has raised the timeouts to about the length of the safety phase. It then
 // allows for the longest timeout to double over f+2 views, for one client retransmission and for one state transfer. An
 // open loop with at most f crashes and no other fault has a much tighter bound: usually f+2 times client_timeout_max.
-// Other scenarios with checks.timely have a bound of 30 s plus certificateDelay, or backstopBound if a replica trickles.
-// XPaxos tries its groups in a fixed order, so f+2 views are not enough once a reconfiguration has raised f; see groupsAfterRaise.
+// Other scenarios with checks.timely have a bound of 30 s plus certificateDelay, or backstopBound if a replica
+// trickles. XPaxos tries its groups in a fixed order, so f+2 views are not enough once a reconfiguration has raised f;
+// see groupsAfterRaise.
 func Bound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 	if s.Workload.Kind == workloads.Open && hasOnlyFailovers(s) {
 		return openLoopBound(e, s)

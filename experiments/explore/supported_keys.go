@@ -19,6 +19,9 @@ func checkSupportedKeys(s *scenario.Scenario) error {
 			if _, ok := n.Client(); !ok && a.Attack == stealth.TimedClient {
 				return s.Document().Errorf("adversaries", "%s is an attack of clients; name a client instead of %s", a.Attack, n)
 			}
+			if _, isClient := n.Client(); isClient && a.Attack == stealth.Trickle {
+				return s.Document().Errorf("adversaries", "%s is an attack of replicas; name a replica instead of %s", a.Attack, n)
+			}
 			if _, ok := n.Gateway(); a.Attack == portalsim.Hostile && (!ok || !s.Gateways.Options().Portals) {
 				return s.Document().Errorf("adversaries", "%s is an attack of portals; name a portal instead of %s", a.Attack, n)
 			}

@@ -142,7 +142,12 @@ func TestTimelyScenariosRejectUnsupportedSettings(t *testing.T) {
 	e := pbft.Protocol()
 	_, err := runTimely(t, e, `duration: 1s, adversaries: [{nodes: [0], attack: timed-client}]`)
 	require.ErrorContains(t, err, "name a client instead of 0")
+	_, err = runTimely(t, e, `duration: 1s, adversaries: [{nodes: [c0], attack: trickle}]`)
+	require.ErrorContains(t, err, "name a replica instead of c0")
+	e = rbft.Protocol() // it lacks the options from which backstopBound follows
 	e.Name = "mine"
+	_, err = runTimely(t, e, `duration: 1s, adversaries: [{nodes: [0], attack: trickle}]`)
+	require.ErrorContains(t, err, "leave checks.timely out")
 	_, err = runTimely(t, e, `duration: 1s`)
 	require.ErrorContains(t, err, "leave checks.timely out")
 }

@@ -304,7 +304,7 @@ func printDetails(w IO, l listEntry) error {
 			legend = "R and C are the topology's worst-case message delays between replicas, and between a client and a replica.\n"
 		}
 		if strings.ContainsAny(o.AtLeast, "BP") {
-			passLegend = "B is the time to transmit a batch, and P the time for it to pass through all replicas.\n"
+			passLegend = "B is the time to transmit a batch, and P the latency of a request that passes through all replicas with one.\n"
 		}
 		if len(o.Tune) > 0 {
 			o.Doc += "; tunable: " + strings.Join(o.Tune, ", ")

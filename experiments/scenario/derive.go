@@ -35,8 +35,9 @@ type Delays struct {
 	// Replica is the delay between two replicas. Client is the delay between a client and a replica; it is never less
 	// than Replica.
 	Replica, Client time.Duration
-	// Batch is the time that the slowest replica needs to transmit a batch with one request of each active client, up to
-	// a cap. Pass is the latency of a request that waits for such a batch, and then passes through all replicas in sequence.
+	// Batch is the time that the slowest replica needs to transmit a batch with one request of each active client, up
+	// to a cap. Pass is the latency of a request that waits for such a batch, and then passes through all replicas in
+	// sequence.
 	Batch, Pass time.Duration
 	// Expected is the estimated common-case performance, which is used to size the workload.
 	Expected workloads.Estimate

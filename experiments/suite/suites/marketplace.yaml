@@ -91,7 +91,7 @@ thresholds:
 claims:
   - id: chain-serves
     text: without faults and with derived timeouts, Chain is not served by its Backup
-    check: {value: backup_share, where: {protocol: chain}, for_each: [protocol], except: [{variant: [crash, slow-leader]}], max: 0}
+    check: {value: backup_share, where: {protocol: chain, fault_class: none}, for_each: [protocol], max: 0}
 profiles:
   full:
     cell_limit: 3m

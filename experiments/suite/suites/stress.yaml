@@ -301,7 +301,7 @@ claims:
     text: without faults and with derived timeouts, Chain is not served by its Backup
     check:
       value: backup_share
-      where: {protocol: chain, run: ["", open, thin, spike, market, channel, channel-open, deep, long-chain]}
+      where: {protocol: chain, fault_class: none, run: ["", open, thin, spike, market, channel, channel-open, deep, long-chain]}
       for_each: [protocol]
       except: [{timing: [fixed, long]}]
       max: 0

@@ -38,8 +38,8 @@ const (
 	busyPeriod = time.Second
 	// idlePeriod is the time between exchanges while no payments flow, and after a failure.
 	idlePeriod = 4 * time.Second
-	// frozenPeriod is the time between exchanges once both ledgers seem to have frozen each other. The relay must not stop,
-	// because the hub's status is unproved, and the hub may still lack the site's last packets.
+	// frozenPeriod is the time between exchanges once both ledgers seem to have frozen each other. The relay must not
+	// stop, because the hub's status is unproved, and the hub may still lack the site's last packets.
 	frozenPeriod = time.Minute
 	// ackDelay is how long acknowledgements wait for a packet that can carry them. After this delay they are sent alone.
 	ackDelay = 10 * time.Second
