@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -129,7 +130,15 @@ func (c *instance) Request(e *protocols.Envelope, m *abstract.Req) {
 	}
 	c.hold(m)
 	c.batch.Add(m)
+	if wrapper.BundleSize(m.Request.Op) >= minUnmergedBundleBytes {
+		c.Flush()
+	}
 }
+
+// minUnmergedBundleBytes is the size from which a bundle ends its batch. Such a bundle already spreads the cost of a
+// CHAIN over dozens of transactions. A portal has only eight bundles in flight, so merging them would leave most of the
+// chain idle.
+const minUnmergedBundleBytes = 4 << 10
 
 // Flush appends the head's batch to its history and forwards it, unless the head still holds it.
 func (c *instance) Flush() {

@@ -49,7 +49,8 @@
 // # Decisions: liveness and tuning
 //
 //   - A message that does not extend the local history is dropped; the client's timeout ends the stall.
-//   - The head sends a batch when it is full, or when the head has executed the previous ones and its wait is over.
+//   - The head sends a batch when it is full, or when the head has executed the previous ones and its wait is over. A
+//     portal's bundle of 4 KiB or more also ends its batch.
 //   - The head aborts for low load when it has served a single client for low_load, with at least two requests. The
 //     other replicas sign that reason if they have observed the same.
 package chain

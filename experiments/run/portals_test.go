@@ -225,3 +225,12 @@ func TestUnsupportedPortalsAreRefused(t *testing.T) {
 		require.ErrorContains(t, portalScenario(t, set).Resolve(Catalog()), cause)
 	}
 }
+
+// If the head merged the portal's eight bundles, they would reach about 2,400 per second.
+func TestLongChainForwardsAPortalsBundlesSeparately(t *testing.T) {
+	testenv.Slow(t)
+	got := simulate(t, `{protocol: chain, n: 16, topology: site-wired, portals: 1, devices: 1024, radios: 64,
+workload: {app: savs, options: {start: steady}}, window: {warmup: 3s, measure: 4s}}`, Options{}).Result
+	require.Empty(t, got.Switches)
+	require.Greater(t, got.ThroughputTPS.Float(), 2800.0)
+}
