@@ -163,14 +163,14 @@ func TestStallReportEndsTheViewOnlyIfACertificateIsOverdue(t *testing.T) {
 		from      protocols.NodeID
 		ask, ends bool
 	}{
-		"first block is overdue":    {certify(1), stallTimeout, 4, false, true},
-		"last block is overdue":     {certify(0), stallTimeout, 4, false, true},
-		"too early":                 {certify(), stallTimeout - 1, 4, false, false},
-		"too early after a restart": {restart, stallTimeout - 1, 4, false, false},
-		"request for CONFIRM":       {certify(), stallTimeout, 4, true, false},
-		"active sender":             {certify(), stallTimeout, 2, false, false},
-		"certified":                 {certify(0, 1), stallTimeout, 4, false, false},
-		"stable checkpoint":         {func(f *fixture) { f.stabilize() }, stallTimeout, 4, false, false},
+		"first block is overdue":   {certify(1), stallTimeout, 4, false, true},
+		"last block is overdue":    {certify(0), stallTimeout, 4, false, true},
+		"too early":                {certify(), stallTimeout - 1, 4, false, false},
+		"replayed after a restart": {restart, stallTimeout, 4, false, false},
+		"request for CONFIRM":      {certify(), stallTimeout, 4, true, false},
+		"active sender":            {certify(), stallTimeout, 2, false, false},
+		"certified":                {certify(0, 1), stallTimeout, 4, false, false},
+		"stable checkpoint":        {func(f *fixture) { f.stabilize() }, stallTimeout, 4, false, false},
 	} {
 		f := replicaWithBlock(t, 1, 5).commit(2)
 		f.Now = f.Now.Add(time.Second)

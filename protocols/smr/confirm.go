@@ -101,7 +101,7 @@ func (n *Notary) backupAwaitsFinality() bool {
 func (n *Notary) Flush() {
 	n.EndBatch()
 	if n.replaying {
-		n.replaying, n.loggedBlocks = false, nil
+		n.replaying, n.loggedBlocks, n.replayedIndex = false, nil, n.exec.Executed()
 		n.certifyReplayedBlocks()
 	}
 	n.answerChallenges()

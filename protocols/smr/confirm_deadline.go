@@ -28,9 +28,11 @@ func (n *Notary) timeUntilStall(witnesses protocols.Group, head uint64) time.Dur
 }
 
 // certificateOverdue reports whether a block for readers has waited too long for its certificate in this term. Blocks up
-// to the stable checkpoint do not count, because every replica signs them without CONFIRMs.
+// to the stable checkpoint do not count, because every replica signs them without CONFIRMs. Nor do the blocks replayed
+// from the log: their certificates may have been lost in the restart, and peers do not repeat their votes.
 func (n *Notary) certificateOverdue() bool {
-	for k := n.blocks.firstEndingFrom(n.stableIndex + 1); k != nil; k = n.blocks.firstEndingFrom(k.endPosition + 1) {
+	first := max(n.stableIndex, n.replayedIndex) + 1
+	for k := n.blocks.firstEndingFrom(first); k != nil; k = n.blocks.firstEndingFrom(k.endPosition + 1) {
 		if n.certs.lacks(k.endPosition) {
 			signedAt := k.voteDeadline.Add(-voteTimeout)
 			return n.timeLeft(max(signedAt, n.confirms.termStart), 0) <= 0

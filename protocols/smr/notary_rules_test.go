@@ -152,6 +152,7 @@ func TestEachTermGetsTheFullTimeoutForACertificate(t *testing.T) {
 	n := newTestNotary(t, h)
 	n.protocol.Term = func() (uint64, protocols.Group, uint64) { return term, protocols.Group{0, 1}, 1 }
 	n.protocol.Timeout, n.protocol.OnStall = time.Minute, func() { stalls++ }
+	n.Flush() // ends the replay
 	n.Apply(request(0, 1), nil)
 	n.Final(1)
 	n.Flush()

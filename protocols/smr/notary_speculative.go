@@ -21,6 +21,8 @@ type Notary struct {
 	confirms    confirmations
 	stableIndex uint64 // the number of requests in the last released or restored state
 	replaying   bool   // true until the first Flush
+	// replayedIndex is the number of requests that were executed at the end of the replay, and not rolled back since.
+	replayedIndex uint64
 	// loggedBlocks holds the blocks that were logged with a state, until Restore installs that state. Its field Applied
 	// is 0 if that is the initial state of an epoch.
 	loggedBlocks *BlocksRecord
@@ -155,6 +157,7 @@ func (n *Notary) Rollback(index uint64) error {
 		return err
 	}
 	n.tentativeRequests = slices.DeleteFunc(n.tentativeRequests, func(t tentativeRequest) bool { return t.index > index })
+	n.replayedIndex = min(n.replayedIndex, index)
 	n.finalIndex = min(n.finalIndex, index) // final requests are rolled back only if the fault model is violated
 	return nil
 }
