@@ -154,7 +154,29 @@ func (x *notary) blocksUpTo(index uint64, withUnsigned bool) (list []Block) {
 			add(Certificate{}, k.requests[:index-begin])
 		}
 	}
-	return list
+	return newestBlocksWithin(list, maxLoggedBlockBytes)
+}
+
+// maxLoggedBlockBytes limits the operations of the blocks in one log record. The log rejects a record of 2 GiB, which
+// long blocks of large operations could reach. A reader that needs an omitted block fetches the state instead.
+const maxLoggedBlockBytes = 256 << 20
+
+// newestBlocksWithin shortens a list of pieces to the newest whole blocks whose operations fit into limit bytes.
+func newestBlocksWithin(pieces []Block, limit int64) []Block {
+	first := len(pieces)
+	for i := len(pieces) - 1; i >= 0; i-- {
+		for _, r := range pieces[i].Requests {
+			limit -= int64(len(r.Op))
+		}
+		if limit < 0 {
+			break
+		}
+		if pieces[i].From == 0 {
+			first = i
+		}
+	}
+	clear(pieces[:first])
+	return pieces[first:]
 }
 
 // restoreBlocks reloads the blocks and certificates that blocksUpTo returned for the log.

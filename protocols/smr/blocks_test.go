@@ -47,6 +47,40 @@ func TestBurstOfFinalBlocksIsRetainedUpToTheRequestLimit(t *testing.T) {
 	require.Len(t, n.blocks.completeBlocks, retainedRequestsPerBlock*n.blocks.maxBlocks)
 }
 
+func TestBurstOfFinalBundlesIsRetainedUntilReadersCanHaveIt(t *testing.T) {
+	n := newScriptedNotary(t, 1, 0, 1)
+	n.blocks.maxBlocks, n.certs.maxCertificates = 1024, 1024
+	finalize := func(count int) int {
+		for range count {
+			n.Apply(&protocols.Request{Client: clientID, Timestamp: n.exec.Executed() + 1, Op: fullBundle}, nil)
+		}
+		n.Flush()
+		n.Final(n.exec.Executed())
+		return len(n.blocks.completeBlocks)
+	}
+	require.Equal(t, 128, finalize(128), "one checkpoint interval")
+	require.Equal(t, maxRecentBundleBytes/len(fullBundle), finalize(200))
+	n.host.Now = n.host.Now.Add(voteTimeout)
+	require.Equal(t, maxRetainedBundleBytes/len(fullBundle), finalize(1))
+}
+
+// All operations share one buffer, so the test needs no gigabytes of memory.
+func TestLoggedBlocksOfLargeOperationsFitIntoALogRecord(t *testing.T) {
+	const length, blocks = 64, 40
+	x, op := newTestReplica(0, ReplicaOptions{Block: length, Certificates: 1024}), make([]byte, 1<<20)
+	for position := uint64(1); position <= length*blocks; position++ {
+		x.blocks.appendRequest(&protocols.Request{Op: op}, position, position%length == 1)
+		if position%length == 0 {
+			x.blocks.finishOpenBlock()
+			x.blocks.setOwnVote(&Certify{Applied: position})
+		}
+	}
+	logged := x.blocksUpTo(length*blocks, true)
+	require.Len(t, logged, maxLoggedBlockBytes/len(op), "each piece has one operation")
+	require.Zero(t, logged[0].From)
+	require.EqualValues(t, length*blocks, logged[len(logged)-1].Certificate.Applied)
+}
+
 func TestLoggedBlockIsServedIfCertifiedAfterARestart(t *testing.T) {
 	x, votes := uncertifiedReplica(1, CertificatesKept)
 	require.True(t, x.stabilize())

@@ -13,6 +13,9 @@ const (
 	// maxRetainedBundleBytes limits the blocks, and separately the undo records, that are retained for readers. It is
 	// twice the size of stateCertInterval full bundles, so that a reader can continue from the last certified state.
 	maxRetainedBundleBytes = 8 << 20
+	// maxRecentBundleBytes replaces that limit for blocks that have just been signed. It covers the two checkpoint
+	// intervals of full bundles that can become final at once in Quorum and Chain.
+	maxRecentBundleBytes = 64 << 20
 	// maxLoggedBundleBytes limits the blocks that are logged again with every snapshot.
 	maxLoggedBundleBytes = 1 << 20
 	// minLoggedBlocks covers the last complete block and the unfinished block.
@@ -55,13 +58,20 @@ func bundleBytesOf(requests []protocols.Request) (size int64) {
 }
 
 // limitBundles counts the bundles of the newest complete block, and evicts the oldest blocks beyond
-// maxRetainedBundleBytes. It retains CertificatesKept blocks of any size.
+// maxRetainedBundleBytes. It retains CertificatesKept blocks of any size, and recent blocks (see
+// notary.retainRecentBlocks) up to maxRecentBundleBytes.
 func (b *blockLog) limitBundles() {
 	newest := &b.completeBlocks[len(b.completeBlocks)-1]
 	newest.bundleOffset = b.bundleBytes
 	b.bundleBytes += bundleBytesOf(newest.requests)
-	for len(b.completeBlocks) > CertificatesKept &&
-		b.bundleBytes-b.completeBlocks[0].bundleOffset > maxRetainedBundleBytes {
+	for len(b.completeBlocks) > CertificatesKept {
+		limit := int64(maxRetainedBundleBytes)
+		if len(b.completeBlocks) <= b.surplus+1 { // the surplus does not include the newest block yet
+			limit = maxRecentBundleBytes
+		}
+		if b.bundleBytes-b.completeBlocks[0].bundleOffset <= limit {
+			return
+		}
 		b.completeBlocks[0], b.completeBlocks = keptBlock{}, b.completeBlocks[1:]
 	}
 }
