@@ -59,12 +59,29 @@ func (sp *Space) drawFollowersSchedule(seed int64, st Strategy) Schedule {
 			}
 		}
 	}
+	if !sp.benign && len(s.Byzantine()) < s.F {
+		maybeWipeCrashedValidator(s, sp.randomStream(seed, "disk loss"))
+	}
 	if !d.oneIn(5) {
 		delay := time.Duration(d.between(1, maxValidatorDelay.Milliseconds())) * time.Millisecond
 		s.Faults = slices.Insert(s.Faults, 0,
 			scenario.Fault{Kind: "slow-link", From: distant, To: distant, Delay: strict.Duration(delay)})
 	}
 	return sp.newSchedule(seed, st, s)
+}
+
+// maybeWipeCrashedValidator lets a validator lose its disk, if it is the only one that crashes. The caller must leave
+// room for that fault.
+func maybeWipeCrashedValidator(s *scenario.Scenario, d draw) {
+	var crashes []*scenario.Fault
+	for i := range s.Faults {
+		if f := &s.Faults[i]; f.Kind == "crash" && f.Nodes[0].IDs()[0].IsReplica() {
+			crashes = append(crashes, f)
+		}
+	}
+	if len(crashes) == 1 && !d.oneIn(4) {
+		crashes[0].Disk = "wipe"
+	}
 }
 
 // setUpManyBlocks sets up a few followers, and a load of more than one block per round trip between distant validators.
@@ -125,6 +142,9 @@ func (sp *Space) addByzantineValidator(s *scenario.Scenario, validator scenario.
 // least one relay is correct, and all faults end, so every correct follower must catch up.
 func (sp *Space) drawFaultyFollowers(seed int64, st Strategy) *scenario.Scenario {
 	d, s := sp.randomStream(seed, "followers"), sp.newScenario(seed, st)
+	if sp.randomStream(seed, "two faults").oneIn(4) {
+		s.F = 2
+	}
 	s.N, s.Topology, s.Costs, s.Transport = sp.entry.Replicas(s.F), "lan", scenario.CostsNone, "stream"
 	if s.Wire = d.oneIn(8); d.oneIn(3) {
 		s.Transport, s.Loss = "datagram", strict.PPM(d.logUniform(100, 10_000))
