@@ -38,3 +38,24 @@ func TestPortalFollowsAcrossChangesOfOptions(t *testing.T) {
 		})
 	}
 }
+
+// The clock ticks once a second, which would take 17 minutes to fill one block.
+func TestPortalCompletesLongBlocksWithoutARelay(t *testing.T) {
+	testenv.Slow(t)
+	skipIfShort(t)
+	for _, protocol := range []string{"chain", "rbft"} {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			w := newTestMarket(t, nil, "protocol="+protocol)
+			g, account := w.startPortal(0), fmt.Sprintf("/v1/accounts/%d", w.wallet("bob").Account)
+			plan, _, err := w.Step(nil, nil, -1)
+			require.NoError(t, err)
+			plan.Settings, err = cluster.OptionSettings(w.Cluster.Cluster, []string{"options.block=1024"})
+			require.NoError(t, err)
+			w.reconfigure(plan)
+			before, stopPayments := g.getNumber(account, "balance"), w.startPayments(g)
+			testenv.Eventually(t, "a payment is answered", func() bool { return g.getNumber(account, "balance") > before })
+			require.Equal(t, before+stopPayments(), g.getNumber(account, "balance"))
+		})
+	}
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/padding"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -87,6 +88,9 @@ func (o *InitOptions) checkGenesis() error {
 		return fmt.Errorf("the replicas of %s trust each other (crash faults only); validators need a Byzantine fault tolerant protocol", s.Protocol)
 	case s.Certifies() && s.Entry().Finality != protocols.Speculative && s.Options.Resolved.Int(scenario.BlockOption) == 0:
 		return fmt.Errorf("options.block is 0, which disables the block certificates that portals need; set it to 1 or more")
+	case s.Certifies() && s.Options.Resolved.Int(scenario.BlockOption) > padding.MaxBlock:
+		return fmt.Errorf("options.block is %d, but portals answer only from whole blocks, and complete at most %d "+
+			"operations with no-ops; omit options.block", s.Options.Resolved.Int(scenario.BlockOption), padding.MaxBlock)
 	case s.N != len(f.Validators) || s.F != f.F:
 		return fmt.Errorf("n = %d and f = %d, but the genesis has %d validators with f = %d; omit n and f", s.N, s.F, len(f.Validators), f.F)
 	case s.AddsVotes():

@@ -52,6 +52,9 @@ func initFromGenesis(w IO, o ClusterOptions) error {
 	w.updatePrometheusTargets(o.Dir)
 	w.warnOfWeakFaultTolerance(s, o.ClusterVersion)
 	missing := missingKeyFiles(o.Dir, s.N)
+	if s.Certifies() {
+		warnOfLongMarketplaceBlocks(w, o.Dir, s.Options.Resolved.Int(scenario.BlockOption))
+	}
 	hash := fmt.Sprintf("%x", f.Hash())
 	if w.JSON {
 		return w.printJSON(struct {
@@ -68,6 +71,15 @@ func initFromGenesis(w IO, o ClusterOptions) error {
 	}
 	printMissingKeyFiles(w, missing)
 	return nil
+}
+
+// warnOfLongMarketplaceBlocks prints what a marketplace loses with blocks of more than one operation.
+func warnOfLongMarketplaceBlocks(w IO, dir string, length int) {
+	if length > 1 {
+		fmt.Fprintf(w.Err, "warning: with blocks of %d operations, a portal completes each block with no-ops and answers "+
+			"only after seconds, sends no bundles, and cannot join a federation; to avoid that: "+
+			"edgebft cluster upgrade %s --set options.block=1\n", length, dir)
+	}
 }
 
 // overridesFromScenarioFile returns overrides that select the protocol and options of the scenario o.File, including

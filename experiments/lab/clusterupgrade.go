@@ -156,6 +156,9 @@ func changeProtocolOptions(ctx context.Context, w IO, c *deploy.Cluster, o *Memb
 		if s.Name == scenario.BlockOption && len(followerdir.Relays(c.Cluster)) > 0 {
 			explainBlockLengthCost(w, c, cluster.BlockLength(c.Cluster), int(s.Value))
 		}
+		if s.Name == scenario.BlockOption && c.Genesis() != nil {
+			warnOfLongMarketplaceBlocks(w, o.Dir, int(s.Value))
+		}
 	}
 	if o.DryRun {
 		return w.printDryRun("set %s", options)

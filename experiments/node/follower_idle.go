@@ -18,8 +18,7 @@ const firstBlockWaitSeconds = 3
 // blockPaddingDelay returns how long this relay waits before it fills an incomplete block with no-ops
 // (follow.Config.PadAfter). Relays later in the list wait longer, so that usually only the first relay does so.
 func (f *follower) blockPaddingDelay() time.Duration {
-	rank := cluster.RelayIDs(f.enrolment.Load().Relays).Index(f.id)
-	return time.Duration(2+5*rank) * time.Second
+	return padding.Delay(cluster.RelayIDs(f.enrolment.Load().Relays).Index(f.id))
 }
 
 // firstBlockTrigger makes an idle ledger produce the first block of an epoch. There are two cases:

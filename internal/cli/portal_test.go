@@ -61,6 +61,7 @@ func TestMultiPartyGenesis(t *testing.T) {
 	}{
 		{[]string{"--genesis", "genesis.yaml", "--protocol", "raft"}, "use pbft or rbft"},
 		{[]string{"--genesis", "genesis.yaml", "--set", "options.block=0"}, "set it to 1 or more"},
+		{[]string{"--genesis", "genesis.yaml", "--set", "options.block=4097"}, "complete at most 4096"},
 		{[]string{"--genesis", "genesis.yaml", "--workload", "kv"}, "only the application market"},
 		{[]string{"--genesis", "genesis.yaml", "--n", "7"}, "omit n and f"},
 		{[]string{"--genesis", "genesis.yaml", "--scenario", "founders.yaml"}, `unknown key "chain"`},

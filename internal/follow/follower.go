@@ -213,8 +213,8 @@ func (f *Follower) HandleTimeout(t protocols.Timer) bool {
 			f.tickUpstream()
 			f.tickTransfer()
 			f.tickDiscardedState()
-			f.tickPadding()
 		}
+		f.tickPadding()
 	}
 	f.sendPending()
 	return true

@@ -29,7 +29,7 @@ type padder struct {
 // tickPadding asks the replicas about their unfinished block if no block has been certified for a while.
 func (f *Follower) tickPadding() {
 	p := &f.padder
-	if f.cfg.PadAfter == nil {
+	if f.cfg.PadAfter == nil || f.stopped {
 		return
 	}
 	if p.head != f.status.Head {

@@ -8,6 +8,8 @@
 // Replicas of earlier releases do not answer.
 package padding
 
+import "time"
+
 const (
 	// NoOp is ordered like any other operation, and every application rejects it.
 	NoOp = "\x00edgebft/noop"
@@ -17,3 +19,7 @@ const (
 	// MaxBlock is the maximum number of operations in a block that is completed with no-ops.
 	MaxBlock = 4096
 )
+
+// Delay returns how long a reader waits for a block before it completes that block. The argument is the number of
+// readers that take precedence.
+func Delay(rank int) time.Duration { return time.Duration(2+5*rank) * time.Second }

@@ -121,6 +121,7 @@ func New(c Config) (*Link, error) {
 			_, links := x.Epoch()
 			return links
 		}
+		direct.Order, direct.PadAfter = l.orderNoOp, func() time.Duration { return l.paddingDelay(c.Portal) }
 		l.follower = follow.New(direct)
 		err = l.addFollower(&reader{epoch.Attend(newClient(l.readerID)), l.follower})
 	} else {
