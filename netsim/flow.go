@@ -126,6 +126,7 @@ func (s *Sim) writeToFlow(ref uint32, pl *payload, dst int32, flags uint32) {
 	port.lastQueuePosition++
 	bytes := pl.tlsBytes - s.bundleSaving(f, pl, dst)
 	f.addQueuedBytes(int64(bytes))
+	s.types[pl.typeIndex].WireBytes += uint64(bytes)
 	f.messages.Push(flowMessage{
 		ref: ref, flags: flags, dst: dst, bytes: bytes, writeSeq: port.lastQueuePosition, sentAt: pl.sentAt,
 		writtenAt: s.now,

@@ -108,6 +108,9 @@ func (s *Sim) newPayload(
 	st.Wire += n * uint64(s.wireBytes(pl))
 	s.types[typ].Sent += n
 	s.types[typ].Bytes += n * uint64(size)
+	if s.cfg.Transport != TCP { // see writeToFlow
+		s.types[typ].WireBytes += n * uint64(size)
+	}
 	return ref, pl
 }
 

@@ -86,6 +86,9 @@ type TypeStats struct {
 	Name                   string
 	Tag                    protocols.Tag
 	Sent, Bytes, Delivered uint64
+	// WireBytes is the part of Traffic.Wire that these messages fill. With Transport TCP, it includes TLS and the
+	// packing of bundles, and omits the copies that stay on their host.
+	WireBytes uint64
 	// BadSeals counts the message copies that failed authentication, BadParts those with a part that failed admission.
 	BadSeals, BadParts uint64
 	// Airtime is the time in ns that the arrived copies took on shared channels. A transmission, with the contention and

@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -104,7 +105,10 @@ func printResult(w IO, r *result.Result) error {
 	if err := sweep.WriteTable(w.Out, []string{"", "seed " + fmt.Sprint(r.Seed)}, rows); err != nil {
 		return err
 	}
-	return writeTraffic(w.Out, r.Traffic)
+	if len(r.Traffic) == 0 {
+		return nil
+	}
+	return cmp.Or(writeLayers(w.Out, r.Layers), writeTraffic(w.Out, r.Traffic))
 }
 
 // recoveryRows describes the latency before and after a crash.

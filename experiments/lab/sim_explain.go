@@ -54,11 +54,30 @@ func bottleneckRows(b *result.Bottleneck) [][]string {
 	return rows
 }
 
-// writeTraffic prints the cost of each message type, with its airtime if there is a shared channel.
-func writeTraffic(w io.Writer, traffic []result.Traffic) error {
-	if len(traffic) == 0 {
+// writeLayers prints each layer's share of the bytes, and of the airtime if there is a shared channel.
+func writeLayers(w io.Writer, layers []result.Layer) error {
+	if len(layers) == 0 {
 		return nil
 	}
+	percent := func(share result.Fixed) string { return fmt.Sprintf("%.0f %%", 100*share.Float()) }
+	header := []string{"layer", "bytes"}
+	if layers[0].AirtimeShare != nil {
+		header = append(header, "airtime")
+	}
+	var rows [][]string
+	for _, l := range layers {
+		row := []string{l.Name, percent(l.BytesShare)}
+		if l.AirtimeShare != nil {
+			row = append(row, percent(*l.AirtimeShare))
+		}
+		rows = append(rows, row)
+	}
+	fmt.Fprintln(w)
+	return sweep.WriteTable(w, header, rows)
+}
+
+// writeTraffic prints the cost of each message type, with its airtime if there is a shared channel.
+func writeTraffic(w io.Writer, traffic []result.Traffic) error {
 	var airtime float64
 	for _, t := range traffic {
 		airtime += t.AirtimeMSPerReq.Float()

@@ -201,7 +201,8 @@ func appendixTables(in Input, cards []stats.Card) []table {
 	distinct := stats.Distinct(in.Groups)
 	checks := safetyTable(distinct)
 	checks.Closed = len(sections) > 1
-	return append(out, costTable(distinct), checks, cellTable(in.Records))
+	out = slices.Concat(out, []table{costTable(distinct)}, layerTables(distinct))
+	return append(out, checks, cellTable(in.Records))
 }
 
 func tuningTable(tuning *suite.Tuning) table {

@@ -33,3 +33,10 @@ type Traffic struct {
 	BytesPerReq     Fixed  `json:"bytes_per_req" doc:"without TLS and packet headers"`
 	AirtimeMSPerReq Fixed  `json:"airtime_ms_per_req" doc:"time on shared channels, with headers, contention and collisions"`
 }
+
+// Layer is one layer's share of the traffic in the measured window. Shares are from 0 to 1.
+type Layer struct {
+	Name         string `json:"name" doc:"protocol, certificates, devices, other or transport"`
+	BytesShare   Fixed  `json:"bytes_share" doc:"of the bytes sent; transport has the packet headers, acknowledgements and retransmissions"`
+	AirtimeShare *Fixed `json:"airtime_share" doc:"of the time on shared channels; transport has the acknowledgements and losses; null without a channel"`
+}

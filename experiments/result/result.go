@@ -57,6 +57,9 @@ type Result struct {
 	Bottleneck         *Bottleneck       `json:"bottleneck,omitempty" doc:"reruns with each resource doubled, and the bottleneck that they confirm; with explain: bottleneck"`
 	Traffic            []Traffic         `json:"traffic,omitempty" doc:"cost by message type, the largest first; with explain"`
 
+	// Layers is nil for real processes and federations.
+	Layers []Layer `json:"layers,omitempty" doc:"shares of the traffic that the protocol and each layer around it cause; simulation only"`
+
 	// Outcomes is empty for a workload that defines none, such as micro.
 	Outcomes []WorkloadOutcome `json:"outcomes,omitempty" doc:"useful work that the workload completed in the window, such as auctions settled"`
 	// StoryEvents is empty unless the workload option "stories" is set.

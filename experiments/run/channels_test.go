@@ -4,6 +4,7 @@ package run
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/internal/measure/layers"
 )
 
 func TestMarketplaceFitsTheChannelWithDefaults(t *testing.T) {
@@ -149,6 +151,41 @@ func TestChannelLimitCountsTheNecessaryCrossings(t *testing.T) {
 	require.InEpsilon(t, four, limit("topology: site-2.4ghz, protocol: rbft, gateways: {count: 1}"), 0.03)
 	require.InEpsilon(t, four*4/7, limit("topology: site-2.4ghz, protocol: chain, n: 7"), 0.05)
 	require.InEpsilon(t, four*8, limit("topology: site-wired, protocol: chain"), 0.15, "one hop instead of eight")
+}
+
+func TestLayersMatchTheTrafficOfTheirMessageTypes(t *testing.T) {
+	r := simulatePortals(t, "explain=latency", "n=7")
+	airtimeOf := func(types ...string) (share float64) {
+		for _, row := range r.Traffic {
+			if slices.Contains(types, row.Type) {
+				share += row.AirtimeMSPerReq.Float() / r.Channels[0].AirtimeMSPerReq.Float()
+			}
+		}
+		return share
+	}
+	want := []float64{
+		airtimeOf("REQ", "RESP", "CHECKPOINT"), airtimeOf("CONFIRM", "CERTIFY", "FETCH-BLOCK", "BLOCK", "CHALLENGE", "VOUCH"),
+		airtimeOf("DEVICE-SUBMIT", "DEVICE-ANSWER"), airtimeOf("CLOCK-REQUEST", "CLOCK-REPORT", "PROBE", "BUSY", "ECHO"),
+		airtimeOf(transportTrafficLabel),
+	}
+	var bytes float64
+	require.Len(t, r.Layers, len(want))
+	for i, l := range r.Layers {
+		require.Positive(t, l.BytesShare, l.Name)
+		require.InDelta(t, want[i], l.AirtimeShare.Float(), 0.0001, l.Name)
+		bytes += l.BytesShare.Float()
+	}
+	require.InDelta(t, 1, bytes, 0.0001)
+}
+
+// A full TCP packet of 1,500 bytes has 52 bytes of headers, and Ethernet adds its own.
+func TestLargeRequestsLeaveLittleToTheTransport(t *testing.T) {
+	for _, transport := range []string{"tcp", "stream"} {
+		r := simulate(t, "{protocol: pbft, transport: "+transport+", workload: {request_bytes: 64kB}, duration: 200ms}", Options{}).Result
+		require.Equal(t, layers.Protocol, r.Layers[0].Name)
+		require.InDelta(t, 0.92, r.Layers[0].BytesShare.Float(), 0.04, transport)
+		require.Nil(t, r.Layers[0].AirtimeShare)
+	}
 }
 
 func TestTrafficAttributesTheAirtime(t *testing.T) {

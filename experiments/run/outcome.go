@@ -24,6 +24,7 @@ import (
 // counters holds cumulative totals since the start of a run.
 type counters struct {
 	messages, bytes                      uint64
+	wireBytes                            uint64   // sent by all nodes, with packet headers
 	macsByReplica                        []uint64 // per replica
 	signs, verifies                      uint64
 	cpuNanos                             int64
@@ -67,6 +68,9 @@ func (x *run) readCounters() counters {
 	c.gossip = x.gossip.Count(&st)
 	for i := range st.Nodes {
 		n := &st.Nodes[i]
+		for _, t := range n.Sent {
+			c.wireBytes += t.Wire
+		}
 		if n.ID >= scenario.FirstMember { // gossip members do not count towards the cost of requests
 			continue
 		}
@@ -188,7 +192,7 @@ func (x *run) measure(from, to counters) *result.Outcome {
 	}
 	x.reportChannels(r, from, to)
 	x.reportUplinks(r, from, to)
-	r.Traffic = x.trafficByMessageType(r.Committed, from, to)
+	r.Traffic, r.Layers = x.trafficByMessageType(r.Committed, from, to), trafficByLayer(from, to)
 	window := int64(s.Window.Measure)
 	if x.Costs.Charged() {
 		busiest := int64(0)

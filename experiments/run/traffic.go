@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/measure/layers"
 )
 
 // transportTrafficLabel labels the airtime that cannot be attributed to any message type.
@@ -28,10 +29,7 @@ func (x *run) trafficByMessageType(committed int64, from, to counters) (rows []r
 			})
 		}
 	}
-	var rest int64
-	for i, c := range to.channels {
-		rest += c.Airtime - from.channels[i].Airtime
-	}
+	rest := totalAirtime(from, to)
 	for i, b := range to.messageTypes {
 		a := from.messageTypes[i]
 		add(b.Name, b.Sent-a.Sent, b.Bytes-a.Bytes, b.Airtime-a.Airtime)
@@ -41,5 +39,39 @@ func (x *run) trafficByMessageType(committed int64, from, to counters) (rows []r
 	slices.SortStableFunc(rows, func(a, b result.Traffic) int {
 		return cmp.Or(cmp.Compare(b.AirtimeMSPerReq, a.AirtimeMSPerReq), cmp.Compare(b.BytesPerReq, a.BytesPerReq))
 	})
+	return rows
+}
+
+func totalAirtime(from, to counters) (airtime int64) {
+	for i, c := range to.channels {
+		airtime += c.Airtime - from.channels[i].Airtime
+	}
+	return airtime
+}
+
+// trafficByLayer returns each layer's share of the traffic between two counter readings, or nil if there was none.
+func trafficByLayer(from, to counters) (rows []result.Layer) {
+	bytes, airtime := make(map[string]int64), make(map[string]int64)
+	var messageBytes, messageAirtime int64
+	for i, b := range to.messageTypes {
+		a, layer := from.messageTypes[i], layers.Of(b.Tag)
+		bytes[layer] += int64(b.WireBytes - a.WireBytes)
+		airtime[layer] += b.Airtime - a.Airtime
+		messageBytes += int64(b.WireBytes - a.WireBytes)
+		messageAirtime += b.Airtime - a.Airtime
+	}
+	// A message counts when it is queued, and a packet when it leaves. The messages can thus exceed the total.
+	allBytes, allAirtime := max(int64(to.wireBytes-from.wireBytes), messageBytes), max(totalAirtime(from, to), messageAirtime)
+	if allBytes == 0 {
+		return nil
+	}
+	bytes[layers.Transport], airtime[layers.Transport] = allBytes-messageBytes, allAirtime-messageAirtime
+	for _, name := range layers.All() {
+		row := result.Layer{Name: name, BytesShare: result.FixedRatio(bytes[name], allBytes)}
+		if allAirtime > 0 {
+			row.AirtimeShare = new(result.FixedRatio(airtime[name], allAirtime))
+		}
+		rows = append(rows, row)
+	}
 	return rows
 }
