@@ -27,6 +27,8 @@ type Contest struct {
 	Window time.Duration
 
 	reportsPauses, needsBaseline bool
+	// judgesPortalCPU makes Aim apply to the CPU time of A's portal, relative to that of the busiest replica.
+	judgesPortalCPU bool
 }
 
 // Side is one of the two configurations that a benchmark compares.

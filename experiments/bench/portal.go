@@ -18,6 +18,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/internal/app/founders"
 	"github.com/edgebft/edgebft/internal/measure/portalload"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -34,6 +36,9 @@ const (
 	senderBalance                          = 1_000_000_000
 )
 
+// maxPortalCPURatio is the target for a portal's CPU time, relative to that of the busiest replica.
+const maxPortalCPURatio = 1.5
+
 var portalProtocols = []string{"quorum", "chain", "rbft", "xpaxos"}
 
 // portalBenchmarks returns benchmarks that send the "market" workload through a portal. One baseline is the current
@@ -41,25 +46,44 @@ var portalProtocols = []string{"quorum", "chain", "rbft", "xpaxos"}
 // release cannot be the baseline, because its portal cannot open a workload's initial state.
 func portalBenchmarks() (list []Contest) {
 	for _, protocol := range portalProtocols {
-		add := func(name string, devices int, target float64, baseline, set string) {
+		contest := func(name string, devices int, baseline, set string) Contest {
 			common := fmt.Sprintf(syncedLogSettings+"mode=local workload.app=market checks.linearizability=false "+
 				"protocol=%s clients=%d ", protocol, devices)
 			portal := fmt.Sprint("gateways.mode=portal client_hosts=", devices/devicesPerConcentrator)
 			if set != "" {
 				set = portal + " " + set
 			}
-			list = append(list, Contest{
-				Name: name + protocol, Unit: "tx/s", Aim: Aim{Least: target}, Window: releaseBenchmarkWindow,
+			return Contest{
+				Name: name + protocol, Unit: "tx/s", Window: releaseBenchmarkWindow,
 				Doc: fmt.Sprintf("marketplace goodput of %s with %d devices, through a portal versus %s; runs only if named",
 					protocol, devices, baseline),
 				A: Side{"portal", common + portal, measureReal("goodput")},
 				B: Side{baseline, common + set, measureReal("goodput")},
-			})
+			}
 		}
-		add("portal-market-", devicesPerSite, 2, "unbundled", "gateways.mode=portal-unbundled gateways.batch=1")
-		add("portal-direct-", 512, 1, "direct", "")
+		bundles := contest("portal-market-", devicesPerSite, "unbundled", "gateways.mode=portal-unbundled gateways.batch=1")
+		bundles.Aim = Aim{Least: 2}
+		// A portal is a further ledger on the same cores, so it cannot reach the goodput of direct clients.
+		direct := contest("portal-direct-", 512, "direct", "")
+		direct.Aim, direct.judgesPortalCPU = Aim{Most: maxPortalCPURatio}, true
+		list = append(list, bundles, direct)
 	}
 	return list
+}
+
+// portalCPU summarises the portal's CPU time relative to that of the busiest replica. It returns nil if no run has it.
+func portalCPU(results []*result.Result) (*Middle, stats.Summary) {
+	var ratios []float64
+	for _, r := range results {
+		if ratio := r.Real.PortalCPURatio; ratio != nil {
+			ratios = append(ratios, ratio.Float())
+		}
+	}
+	if len(ratios) == 0 {
+		return nil, stats.Summary{}
+	}
+	middle, summary := medianWithInterval(ratios)
+	return &middle, summary
 }
 
 // measurePortalGoodput returns a function that measures the rate of transfers through a portal, with synced logs. The
@@ -198,10 +222,10 @@ func transferOnce(client *portalload.Client, wallets []*market.Wallet) (err erro
 	if err != nil {
 		return err
 	}
-	for _, result := range results {
-		if result == nil {
+	for _, answer := range results {
+		if answer == nil {
 			return errors.New("the portal deferred a transfer; the machine may be overloaded")
-		} else if code := market.CodeOf(result); code != market.OK {
+		} else if code := market.CodeOf(answer); code != market.OK {
 			return fmt.Errorf("the portal rejected a transfer: %v", code)
 		}
 	}

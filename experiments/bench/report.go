@@ -50,9 +50,12 @@ type Row struct {
 	A    *Half  `json:"a,omitempty"`
 	B    *Half  `json:"b,omitempty"`
 	// Ratio is the median of the pairs' ratios A / B, or the median of A if B is nil.
-	Ratio   *Middle `json:"ratio,omitempty"`
-	Aim     Aim     `json:"aim"`
-	Verdict Verdict `json:"verdict,omitempty"`
+	Ratio *Middle `json:"ratio,omitempty"`
+	// PortalCPU is the CPU time of A's portal divided by that of the busiest replica. If it is set, Aim applies to it
+	// instead of Ratio.
+	PortalCPU *Middle `json:"portal_cpu_ratio,omitempty"`
+	Aim       Aim     `json:"aim"`
+	Verdict   Verdict `json:"verdict,omitempty"`
 	// WindowS is the duration of one measurement, in seconds. It exceeds Report.WindowS if the benchmark needs a longer
 	// run.
 	WindowS float64 `json:"window_s,omitempty"`
@@ -133,6 +136,9 @@ func newRow(c *Contest, m []measurements) *Row {
 		}
 	}
 	ratio, s := medianWithInterval(ratios)
+	if c.judgesPortalCPU {
+		row.PortalCPU, s = portalCPU(m[0].results)
+	}
 	row.Ratio, row.Verdict = &ratio, c.Aim.verdict(s)
 	return row
 }
@@ -174,6 +180,10 @@ func (r *Report) Write(w io.Writer) error {
 		if c.B == nil { // the target and the interval apply to A's value
 			cells = []string{fmt.Sprintf("%s %s %s", c.A.Name, ratio, c.Unit), ""}
 			ratio, aim = "", aim+" "+c.Unit
+		}
+		if c.PortalCPU != nil {
+			aim = "portal's CPU " + aim
+			note("%s: the portal used %s times the CPU time of the busiest replica", c.Name, c.PortalCPU.text())
 		}
 		rows = append(rows, []string{c.Name, cells[0], cells[1], ratio, aim, string(c.Verdict), strings.Join(cpu, ", ")})
 		if others = max(others, c.Others); c.Invalid != "" {

@@ -99,3 +99,19 @@ func reportCPUUsage(r *result.Result, x *result.Real, a, b *cpuSnapshot) {
 			n, (b.throttling.Time-a.throttling.Time).Round(time.Millisecond)))
 	}
 }
+
+// portalCPURatio divides the CPU time of the busiest portal between two snapshots by that of the busiest replica. It
+// returns nil if the system reports no CPU time.
+func portalCPURatio(from, to *counterSnapshot) *result.Fixed {
+	var portal, replica int64
+	for i := range to.gateways {
+		portal = max(portal, to.gateways[i].CPU-from.gateways[i].CPU)
+	}
+	for i := range to.replicas {
+		replica = max(replica, to.replicas[i].CPU-from.replicaCounters(i).CPU)
+	}
+	if replica == 0 {
+		return nil
+	}
+	return new(result.FixedRatio(portal, replica))
+}

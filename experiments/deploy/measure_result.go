@@ -236,6 +236,9 @@ func (d *loadRun) reportProcesses(r *result.Result, p *observations) {
 		x.LogFS = disk.FileSystemName(logs)
 		r.Labels = append(r.Labels, "replicas on "+what)
 	}
+	if d.usesPortals() {
+		x.PortalCPURatio = portalCPURatio(&p.atWindowStart, &p.atWindowEnd)
+	}
 	reportCPUUsage(r, x, &p.atWindowStart.machineCPU, &p.atWindowEnd.machineCPU)
 	if d.testbed.machines != nil { // this machine's CPU load is unrelated to the remote replicas
 		r.Validity.Bottleneck, r.Validity.BottleneckPermille = "", -1
