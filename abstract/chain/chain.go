@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/abstract"
-	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -130,7 +129,7 @@ func (c *instance) Request(e *protocols.Envelope, m *abstract.Req) {
 	}
 	c.hold(m)
 	c.batch.Add(m)
-	if wrapper.BundleSize(m.Request.Op) >= minUnmergedBundleBytes {
+	if m.BundleBytes() >= minUnmergedBundleBytes {
 		c.Flush()
 	}
 }
