@@ -21,8 +21,8 @@ import (
 const (
 	// maxInFlight limits the transactions that wait for their results at the same time.
 	maxInFlight = 4096
-	// submissionTimeout limits the wait for one result. The submission queue (package order) has its own, shorter
-	// timeout.
+	// submissionTimeout limits the wait for one result while the state is not trusted. The submission queue (package
+	// order) has its own, shorter timeout.
 	submissionTimeout = 2 * time.Minute
 	// pollInterval is how long a client should wait before it polls a pending transaction.
 	pollInterval = time.Second
@@ -190,9 +190,7 @@ func (s *server) startSubmission(w *txRequest, group *order.Group) (*writeRespon
 	member := group.Join(context.Background())
 	go func() {
 		defer order.Leave(member)
-		ctx, cancel := context.WithTimeout(member, submissionTimeout)
-		defer cancel()
-		r, err := s.sendTrusted(ctx, f.op)
+		r, err := s.sendTrusted(member, f.op)
 		s.outcomes.end(f, r, err)
 	}()
 	return pendingResponse(&fresh), nil
@@ -245,7 +243,13 @@ func (s *server) setFinalResponse(w *txRequest) {
 // in the meantime, sendTrusted calls s.sender.Send a second time. That call finds the receipt if the state was
 // confirmed after all, and resubmits the transaction if the state was forged.
 func (s *server) sendTrusted(ctx context.Context, op []byte) (r ledger.Receipt, err error) {
-	if s.ledger.WhenTrusted(ctx, func() { r, err = s.sender.Send(ctx, op) }) != nil {
+	send := func() { r, err = s.sender.Send(ctx, op) }
+	if s.ledger.IfTrusted(send) { // the usual case needs no timer besides that of s.sender
+		return r, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, submissionTimeout)
+	defer cancel()
+	if s.ledger.WhenTrusted(ctx, send) != nil {
 		return ledger.Receipt{}, order.ErrPending
 	}
 	return r, err

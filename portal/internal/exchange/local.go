@@ -32,7 +32,7 @@ type Local struct {
 	Ledger  *ledger.Ledger
 	Cluster uint64
 	Epochs  func() (*epoch.Record, []epoch.Link)
-	// Submit sends an operation to the validators, like order.Cluster.Submit.
+	// Submit sends an operation to the validators, and returns the result that f+1 of them agree on.
 	Submit func(ctx context.Context, op []byte) (result []byte, err error)
 
 	peerLocks sync.Map // a semaphore per registered peer, held while one of its operations is in flight

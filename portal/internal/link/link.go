@@ -61,7 +61,7 @@ type Link struct {
 	logger     *slog.Logger
 	host       *nettcp.Host
 	readerID   protocols.NodeID
-	invoke     func(ctx context.Context, op []byte) ([]byte, error) // enqueue, except in tests
+	invoke     func(ctx context.Context, op []byte) ([]byte, error) // orders the link's own reads
 	outbox     outbox
 	tickClient tickClient                       // idle unless the portal collects ledger time
 	collector  atomic.Pointer[agents.Collector] // nil without Config.Clock
@@ -103,7 +103,8 @@ func New(c Config) (*Link, error) {
 		l.onLatency = func(time.Duration) {}
 	}
 	l.ledger, l.freshness.origin = c.Ledger, time.Now()
-	l.confirmationWake, l.invoke = make(chan struct{}, 1), l.enqueue
+	l.confirmationWake = make(chan struct{}, 1)
+	l.invoke = func(ctx context.Context, op []byte) ([]byte, error) { return l.awaitResult(ctx, op, l.enqueue) }
 	l.stopCtx, l.cancel = context.WithCancel(context.Background())
 	if c.Follow != nil {
 		return l, l.setUpFollowerUplink(&c)
@@ -228,25 +229,6 @@ func (l *Link) Epochs() (*epoch.Record, []epoch.Link) {
 func (l *Link) N() int {
 	r, _ := l.system.Epoch()
 	return len(r.Members)
-}
-
-// Submit implements order.Cluster.
-func (l *Link) Submit(ctx context.Context, op []byte) ([]byte, error) {
-	// Fail at once if the uplink is down. The operation could otherwise queue behind others that wait for the follower.
-	if l.uplink != nil {
-		if err := l.uplink.checkIsUp(); err != nil {
-			return nil, err
-		}
-	}
-	began := time.Now()
-	result, err := l.invoke(ctx, op)
-	if err == nil {
-		l.onLatency(time.Since(began))
-	}
-	if l.poller != nil {
-		l.poller.notifyOrdered()
-	}
-	return result, err
 }
 
 // Control opens the socket through which the process applies the network faults in network.yaml. Only one process at a

@@ -93,21 +93,63 @@ func (l *Link) observeClock() clockview.Observation {
 // CaughtUp records that the ledger copy has applied all blocks that were ordered before the portal started.
 func (l *Link) CaughtUp() { l.caughtUp.Store(true) }
 
-// enqueue submits an operation, which must not change afterwards, and waits for its result.
-func (l *Link) enqueue(ctx context.Context, op []byte) ([]byte, error) {
-	var result []byte
-	done, o := make(chan error, 1), &l.outbox
-	s := batcher.Submission{
-		Op: op, Expired: func() bool { return ctx.Err() != nil },
-		OnResult: func(r []byte, err error) {
-			result = bytes.Clone(r) // r points into the buffer of a message
-			done <- err
-		},
+// Submit returns the result that f+1 replicas agree on. If ctx ends first, the operation may still be ordered.
+func (l *Link) Submit(ctx context.Context, op []byte) ([]byte, error) {
+	return l.awaitResult(ctx, op, l.submit)
+}
+
+// SubmitAsync implements order.Cluster.
+func (l *Link) SubmitAsync(ctx context.Context, op []byte, onError func(error)) {
+	l.submit(ctx, op, func(_ []byte, err error) {
+		if err != nil {
+			onError(err)
+		}
+	})
+}
+
+// submitFunc submits an operation, which must not change afterwards. It calls onResult at most once, usually on the
+// batcher's event loop. The result is valid only during that call.
+type submitFunc func(ctx context.Context, op []byte, onResult func(result []byte, err error))
+
+// submit is the submitFunc for the operations of users. It records their latency.
+func (l *Link) submit(ctx context.Context, op []byte, onResult func([]byte, error)) {
+	// Fail at once if the uplink is down. The operation could otherwise queue behind others that wait for the follower.
+	if l.uplink != nil {
+		if err := l.uplink.checkIsUp(); err != nil {
+			onResult(nil, err)
+			return
+		}
 	}
+	began := time.Now()
+	l.enqueue(ctx, op, func(result []byte, err error) {
+		if err == nil {
+			l.onLatency(time.Since(began))
+		}
+		if l.poller != nil {
+			l.poller.notifyOrdered()
+		}
+		onResult(result, err)
+	})
+}
+
+// enqueue is the submitFunc that passes an operation to the batcher.
+func (l *Link) enqueue(ctx context.Context, op []byte, onResult func([]byte, error)) {
+	o := &l.outbox
+	s := batcher.Submission{Op: op, Expired: func() bool { return ctx.Err() != nil }, OnResult: onResult}
 	order.Enqueue(ctx, func() { o.add(s) }, func() {
 		if !o.drainScheduled.Swap(true) {
 			l.host.Do(o.batcherClientID, o.drain)
 		}
+	})
+}
+
+// awaitResult submits an operation and waits for its result.
+func (l *Link) awaitResult(ctx context.Context, op []byte, submit submitFunc) ([]byte, error) {
+	var result []byte
+	done := make(chan error, 1)
+	submit(ctx, op, func(r []byte, err error) {
+		result = bytes.Clone(r)
+		done <- err
 	})
 	select {
 	case err := <-done:

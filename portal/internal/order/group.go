@@ -39,7 +39,7 @@ func (g *Group) Join(ctx context.Context) context.Context {
 // does nothing if ctx belongs to no group.
 func Leave(ctx context.Context) { markMemberReady(ctx, nil, nil) }
 
-// Enqueue calls add() and then flush(). It is meant for implementations of Cluster.Submit. If ctx belongs to a group,
+// Enqueue calls add() and then flush(). It is meant for implementations of Cluster. If ctx belongs to a group,
 // both calls are postponed until every member has called Enqueue or Leave. All add functions then run, followed by a
 // single flush.
 func Enqueue(ctx context.Context, add, flush func()) {

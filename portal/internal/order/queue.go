@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/edgebft/edgebft/portal/internal/ledger"
@@ -85,23 +86,27 @@ func (q *Queue) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
 	if err != nil {
 		return ledger.Receipt{}, err
 	}
-	digest := sha256.Sum256(op)
+	digest, id := sha256.Sum256(op), x.ID()
 	q.mu.Lock()
 	f := q.inFlight[digest]
 	joins := f != nil
 	if !joins {
-		if r, ok := q.ledger.Receipt(x.ID()); ok && !r.Code.Refused() {
+		if r, ok := q.ledger.Receipt(id); ok && !r.Code.Refused() {
 			q.mu.Unlock()
 			return r, nil
 		}
 		f = &submission{done: make(chan struct{})}
 		q.inFlight[digest] = f
 		q.submissionTasks.Add(1)
-		go q.runSubmission(withMember(q.stopCtx, ctx), f, digest, x, op)
 	}
 	q.mu.Unlock()
-	if joins {
+	switch {
+	case joins:
 		Leave(ctx)
+	case ctx.Done() == nil: // the caller cannot stop waiting, so the submission needs no goroutine of its own
+		q.runSubmission(withMember(q.stopCtx, ctx), f, digest, x, op)
+	default:
+		go q.runSubmission(withMember(q.stopCtx, ctx), f, digest, x, op)
 	}
 	select {
 	case <-f.done:
@@ -113,16 +118,19 @@ func (q *Queue) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
 
 func (q *Queue) runSubmission(ctx context.Context, f *submission, digest [sha256.Size]byte, x *market.Tx, op []byte) {
 	defer q.submissionTasks.Done()
-	ctx, cancel := context.WithTimeout(ctx, q.options.Patience)
-	defer cancel()
-	f.receipt, f.err = q.send(ctx, x, op)
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	timeout := time.AfterFunc(q.options.Patience, func() { giveUp(context.DeadlineExceeded) })
+	defer timeout.Stop()
+	f.receipt, f.err = q.send(ctx, giveUp, x, op)
 	q.mu.Lock()
 	delete(q.inFlight, digest)
 	q.mu.Unlock()
 	close(f.done)
 }
 
-func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Receipt, error) {
+// send checks a transaction, submits it and waits for its receipt. giveUp ends ctx.
+func (q *Queue) send(ctx context.Context, giveUp context.CancelCauseFunc, x *market.Tx, op []byte) (ledger.Receipt, error) {
 	if code := q.ledger.Try(op); code.Refused() && code != market.ErrNonceGap {
 		return q.refusalReceipt(x, code), nil
 	}
@@ -146,36 +154,29 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 	if up, need := q.cluster.Up(), q.options.Quorum(); up < need {
 		return ledger.Receipt{}, fmt.Errorf("%w: %d of the %d needed", ErrNoQuorum, up, need)
 	}
-	submitted := make(chan error, 1)
-	waiting, giveUp := context.WithCancelCause(ctx)
-	defer giveUp(nil)
-	go func() {
-		_, err := q.cluster.Submit(ctx, op)
-		if submitted <- err; errors.Is(err, ErrNotSent) {
+	var submitErr atomic.Pointer[error]
+	q.cluster.SubmitAsync(ctx, op, func(err error) {
+		submitErr.Store(&err)
+		if errors.Is(err, ErrNotSent) {
 			giveUp(err)
 		}
-	}()
-	r, err := q.ledger.Await(waiting, x.ID(), before)
+	})
+	id := x.ID()
+	r, err := q.ledger.Await(ctx, id, before)
 	for errors.Is(err, ledger.ErrSkipped) {
 		if known, ok := q.ledger.Remembered(x); ok {
 			return known, nil
 		}
-		r, err = q.ledger.Await(waiting, x.ID(), r.Applied)
+		r, err = q.ledger.Await(ctx, id, r.Applied)
 	}
 	switch {
-	case err == nil:
-		return r, nil
-	case errors.Is(context.Cause(waiting), ErrNotSent):
-		return r, context.Cause(waiting)
+	case err == nil, errors.Is(err, ErrNotSent):
+		return r, err
 	case q.stopCtx.Err() != nil:
 		return r, fmt.Errorf("%w: the portal is shutting down", ErrPending)
 	}
-	select {
-	case e := <-submitted:
-		if e != nil {
-			err = e
-		}
-	default:
+	if cause := submitErr.Load(); cause != nil {
+		err = *cause
 	}
 	return r, fmt.Errorf("%w (%w)", ErrPending, err)
 }

@@ -29,23 +29,25 @@ type fakeCluster struct {
 	holdsOps          bool
 	heldOps           [][]byte
 	submitCount       int
+	submitErr         error // if set, every submission fails with it
 	scheme            protocols.AppScheme
 }
 
 func (c *fakeCluster) Up() int { return c.connectedReplicas }
 
-func (c *fakeCluster) Submit(ctx context.Context, op []byte) ([]byte, error) {
+func (c *fakeCluster) SubmitAsync(_ context.Context, op []byte, onError func(error)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.submitCount++
+	if c.submitErr != nil {
+		onError(c.submitErr)
+		return
+	}
 	if c.holdsOps {
 		c.heldOps = append(c.heldOps, op)
-		c.mu.Unlock()
-		<-ctx.Done()
-		c.mu.Lock()
-		return nil, ctx.Err()
+		return
 	}
-	return c.order(op), nil
+	c.order(op)
 }
 
 func (c *fakeCluster) order(op []byte) []byte {
@@ -115,7 +117,7 @@ func TestQueueReturnsTheReceiptOfAJustOrderedTransaction(t *testing.T) {
 	x, _, err := market.DecodeTx(op)
 	require.NoError(t, err)
 	c.order(op)
-	r, err := q.send(context.Background(), x, op) // as if Send had looked for a receipt just before the execution
+	r, err := q.send(context.Background(), nil, x, op) // as if Send had looked for a receipt just before the execution
 	require.NoError(t, err)
 	require.Equal(t, market.OK, r.Code)
 	require.Zero(t, c.submitCount)
@@ -209,6 +211,37 @@ func TestCancelledSendLeavesTheTransactionPending(t *testing.T) {
 	require.Equal(t, 1, c.submitCount)
 }
 
+// Send returns even if its context never ends. Only a transaction that was certainly not sent ends the wait early.
+func TestSendWithoutADeadlineEndsWithItsSubmission(t *testing.T) {
+	lost := errors.New("the connection was lost")
+	for name, tc := range map[string]struct {
+		submitErr error
+		want      []error
+		wait      time.Duration
+	}{
+		"no answer":       {nil, []error{ErrPending, context.DeadlineExceeded}, DefaultPatience},
+		"unknown outcome": {lost, []error{ErrPending, lost}, DefaultPatience},
+		"not sent":        {ErrNotSent, []error{ErrNotSent}, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			q, c, w := newTestQueue(t, Options{})
+			c.holdsOps, c.submitErr = true, tc.submitErr
+			op, began := transfer(t, w, 7), time.Now()
+			_, err := q.Send(context.Background(), op)
+			for _, want := range tc.want {
+				require.ErrorIs(t, err, want, name)
+			}
+			require.Equal(t, tc.wait, time.Since(began), name)
+			require.Equal(t, tc.wait > 0, errors.Is(err, ErrPending), name)
+
+			c.holdsOps, c.submitErr = false, nil
+			r, err := q.Send(context.Background(), op)
+			require.NoError(t, err, name)
+			require.Equal(t, market.OK, r.Code, name)
+		})
+	}
+}
+
 func TestWithoutQuorumNothingIsSent(t *testing.T) {
 	q, c, w := newTestQueue(t, Options{})
 	c.connectedReplicas = 2
@@ -225,6 +258,10 @@ func TestWithoutQuorumNothingIsSent(t *testing.T) {
 // An attacker who can predict a transaction submits it first, with an invalid signature. The honest sender must not
 // receive that rejection.
 func TestCopyWithABadSignatureDoesNotAffectTheOriginal(t *testing.T) {
+	synctest.Test(t, testCopyWithABadSignature)
+}
+
+func testCopyWithABadSignature(t *testing.T) {
 	q, _, w := newTestQueue(t, Options{})
 	first, second := transfer(t, w, 1), transfer(t, w, 1)
 	bad := append([]byte(nil), second...)
@@ -237,6 +274,7 @@ func TestCopyWithABadSignatureDoesNotAffectTheOriginal(t *testing.T) {
 		}
 		held <- r.Code
 	}()
+	synctest.Wait()
 	honest := make(chan market.Code)
 	go func() {
 		r, err := q.Send(context.Background(), second)
@@ -245,6 +283,7 @@ func TestCopyWithABadSignatureDoesNotAffectTheOriginal(t *testing.T) {
 		}
 		honest <- r.Code
 	}()
+	synctest.Wait()
 	r, err := q.Send(context.Background(), first)
 	require.NoError(t, err)
 	require.Equal(t, market.OK, r.Code)
