@@ -49,6 +49,9 @@ func (a *Assembly) enableEpochs() error {
 	faults := max(s.F, 1)
 	for _, c := range t.changes {
 		faults = max(faults, c.F)
+		if c.Block > 0 { // the first version cannot change the block length
+			founding.Version = epoch.MaxVersion()
+		}
 	}
 	processes := s.ClientProcesses()
 	entered := func(_ *epoch.Record, links []epoch.Link) {
@@ -163,6 +166,9 @@ func (t *reconfigDriver) planChange(number uint64) *epoch.Plan {
 	p := &epoch.Plan{F: -1, Lead: protocols.Nobody, Remove: NodeIDs(c.Leave)}
 	if c.F > 0 {
 		p.F = c.F
+	}
+	if c.Block > 0 {
+		p.Settings = []epoch.Setting{{Name: scenario.BlockOption, Value: int64(c.Block)}}
 	}
 	for _, id := range NodeIDs(c.Join) {
 		p.Add = append(p.Add, t.members[id])

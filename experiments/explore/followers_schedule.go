@@ -5,6 +5,7 @@ package explore
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -149,7 +150,7 @@ func (sp *Space) drawFaultyFollowers(seed int64, st Strategy) *scenario.Scenario
 	if s.Wire = d.oneIn(8); d.oneIn(3) {
 		s.Transport, s.Loss = "datagram", strict.PPM(d.logUniform(100, 10_000))
 	}
-	s.Options.Set = map[string]string{scenario.BlockOption: []string{"1", "1", "3", "8"}[d.IntN(4)]}
+	s.Options.Set = map[string]string{scenario.BlockOption: strconv.Itoa(drawBlockLength(d))}
 	sp.applyFixedOptions(&s.Options)
 
 	g := newFollowerGossipSpec(int(d.between(1, 12)), int(d.between(1, 12)))
@@ -165,6 +166,7 @@ func (sp *Space) drawFaultyFollowers(seed int64, st Strategy) *scenario.Scenario
 	w.Think = strict.Duration((total / time.Duration(d.logUniform(20, 200))).Round(time.Microsecond))
 	if d.oneIn(4) && sp.whyUnusable(Strategy{reconfigures: true}) == "" {
 		s.Membership = drawReconfigurations(s, sp.entry, 1, horizon, sp.randomStream(seed, "members"))
+		changeBlockLengths(s.Membership, sp.randomStream(seed, "block length"))
 	}
 	if !sp.benign {
 		addByzantineRelays(s, sp.randomStream(seed, "adversaries"))
@@ -174,6 +176,20 @@ func (sp *Space) drawFaultyFollowers(seed int64, st Strategy) *scenario.Scenario
 	f.sortFaults()
 	s.Points = sp.drawFailpoints(seed)
 	return s
+}
+
+func drawBlockLength(d draw) int { return []int{1, 1, 3, 8}[d.IntN(4)] }
+
+// changeBlockLengths lets half of the reconfigurations set a block length. Some of these keep the members.
+func changeBlockLengths(m *scenario.Membership, d draw) {
+	for i := range m.Changes {
+		if d.oneIn(2) {
+			m.Changes[i].Block = drawBlockLength(d)
+		}
+	}
+	if last := &m.Changes[len(m.Changes)-1]; last.Block > 0 && d.oneIn(2) {
+		*last = scenario.Turnover{At: last.At, Block: last.Block}
+	}
 }
 
 func newFollowerGossipSpec(relays, leaves int) *scenario.Gossip {

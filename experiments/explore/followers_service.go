@@ -170,7 +170,11 @@ func (v *serviceChecker) checkBlocks(f *followerRecord, now, steady protocols.Ti
 	// too few replicas may have those blocks.
 	trail := v.x.Gossip.Followers.Follower(int(name)).Trail()
 	orphaned := trail.Record().Epoch >= 2 && f.height < trail.Begun()
-	if f.height = s.Applied; s.Transfers > f.stateTransferCount && (f.recovered || f.isFaultFreeRelay) && !orphaned {
+	// Followers cross a change of the block length by a state transfer.
+	_, resized := trail.Record().Setting(scenario.BlockOption)
+	mayTransfer := orphaned || resized && f.height <= trail.Begun()
+	f.height = s.Applied
+	if s.Transfers > f.stateTransferCount && (f.recovered || f.isFaultFreeRelay) && !mayTransfer {
 		v.recordViolation(invariantContinuity, f.id,
 			"follower m%d stayed connected, but needed a state transfer to reach height %d", name, s.Applied)
 	}

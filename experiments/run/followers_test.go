@@ -55,6 +55,25 @@ func TestFollowersReceiveEveryBlock(t *testing.T) {
 	}
 }
 
+func TestFollowersCrossAChangeOfTheBlockLength(t *testing.T) {
+	testenv.Slow(t)
+	for _, protocol := range []string{"quorum", "chain", "rbft", "xpaxos"} {
+		x, _ := runFollowers(t, "protocol="+protocol, "gossip.nodes=1", "gossip.leaves=1", "window.measure=6s",
+			"membership={changes: [{at: 2s, block: 1}, {at: 4s, block: 7}]}")
+		require.Equal(t, 2, x.Changed(), protocol)
+		for i := range 2 {
+			status := x.Gossip.Followers.Follower(i).Status()
+			require.Positive(t, status.Transfers, protocol)
+			require.Zero(t, status.Applied%7, protocol)
+			require.Greater(t, status.Applied, x.Gossip.Followers.Follower(i).Trail().Begun(), protocol)
+		}
+	}
+
+	s, err := scenario.Parse("test.yaml", []byte("{protocol: rbft, membership: {changes: [{at: 1s, block: 8}]}}"))
+	require.NoError(t, err)
+	require.ErrorContains(t, s.Resolve(Catalog()), "only in a scenario with relays")
+}
+
 func TestFollowerDefaults(t *testing.T) {
 	resolve := func(overrides ...string) *scenario.Scenario {
 		s, err := scenario.Parse("test.yaml", []byte("{protocol: pbft, gossip: {content: blocks}}"), overrides...)

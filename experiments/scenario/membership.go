@@ -24,6 +24,7 @@ type Turnover struct {
 	Join  []Node          `key:"join" doc:"replicas that join; new ids start at n and are consecutive"`
 	Leave []Node          `key:"leave" doc:"members that leave"`
 	F     int             `key:"f" min:"0" max:"8191" doc:"number of tolerated faults from then on; the same as before if left out"`
+	Block int             `key:"block" min:"0" max:"4096" doc:"requests per certified block from then on; the same as before if left out; only with relays"`
 }
 
 // Machines returns the total number of replicas, including replicas that join later.
@@ -64,6 +65,9 @@ func (s *Scenario) checkMembership(c *Catalog, e *protocols.Entry) error {
 		c := &s.Membership.Changes[i]
 		if c.At < last {
 			return fail(i, ".at", "%s is before the change above it; write them in order", c.At)
+		}
+		if c.Block > 0 && (!s.Gossip.Tiered() || s.Gateways != nil) {
+			return fail(i, ".block", "the block length can change only in a scenario with relays and without portals; leave it out")
 		}
 		last = c.At
 		stay, minStay := len(members), epoch.Stay(e.FaultModel, len(members), f, cmp.Or(c.F, f))

@@ -107,6 +107,9 @@ func Ledger(entry *protocols.Entry, replicas protocols.Config, founding *epoch.R
 		Config: func(r *epoch.Record) *protocols.Config {
 			c := replicas
 			c.N, c.F, c.Replicas = len(r.Members), int(r.F), protocols.Replicas(len(r.Members))
+			if length, ok := r.Setting(scenario.BlockOption); ok {
+				c.Options = c.Options.With(map[string]int64{scenario.BlockOption: length})
+			}
 			return &c
 		},
 	}
