@@ -122,7 +122,10 @@ func New(c Config) (*Link, error) {
 			_, links := x.Epoch()
 			return links
 		}
-		direct.Order, direct.PadAfter = l.orderNoOp, func() time.Duration { return l.paddingDelay(c.Portal) }
+		direct.Order = l.orderNoOp
+		direct.PadAfter = func() time.Duration {
+			return paddingDelay(len(l.cluster.Followers(l.follower.Trail().Record()).Relays), c.Portal)
+		}
 		l.follower = follow.New(direct)
 		err = l.addFollower(&reader{epoch.Attend(newClient(l.readerID)), l.follower})
 	} else {

@@ -16,12 +16,10 @@ import (
 
 var errOnlyNoOps = errors.New("a portal orders no operations for its peers")
 
-// paddingDelay returns how long a portal waits for a block before it completes the block itself. Relays and earlier
-// portals wait less, so that usually only one node does so.
-func (l *Link) paddingDelay(portal int) time.Duration {
-	relays := l.cluster.Followers(l.follower.Trail().Record()).Relays
-	return padding.Delay(len(relays) + portal)
-}
+// paddingDelay returns how long a portal waits for a block before it completes the block itself. The first relay, or
+// else the first portal, waits less, so that usually only one node does so. All other portals wait equally long,
+// because any of them may be the only one that runs.
+func paddingDelay(relays, portal int) time.Duration { return padding.Delay(min(relays+portal, 1)) }
 
 // orderNoOp is the follower's follow.Config.Order. It calls done on the follower's event loop.
 func (l *Link) orderNoOp(op []byte, done func(result []byte, err error)) {

@@ -138,7 +138,7 @@ func (l *Link) enqueue(ctx context.Context, op []byte, onResult func([]byte, err
 	s := batcher.Submission{Op: op, Expired: func() bool { return ctx.Err() != nil }, OnResult: onResult}
 	order.Enqueue(ctx, func() { o.add(s) }, func() {
 		if !o.drainScheduled.Swap(true) {
-			l.host.Do(o.batcherClientID, o.drain)
+			go l.host.Do(o.batcherClientID, o.drain) // Do waits for the event loop, and cannot be cancelled
 		}
 	})
 }
