@@ -66,6 +66,7 @@ func portalBenchmarks() (list []Contest) {
 		// A portal is a further ledger on the same cores, so it cannot reach the goodput of direct clients.
 		direct := contest("portal-direct-", 512, "direct", "")
 		direct.Aim, direct.judgesPortalCPU = Aim{Most: maxPortalCPURatio}, true
+		direct.Doc += "; the target applies to the portal's CPU time, divided by the busiest replica's"
 		list = append(list, bundles, direct)
 	}
 	return list

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/google/pprof/profile"
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/store"
@@ -59,6 +61,25 @@ func TestRatioIsComputedPerPair(t *testing.T) {
 	require.Nil(t, r.B.CPU)
 	require.Equal(t, 30, r.Others)
 	require.Equal(t, "b: late", r.Invalid)
+}
+
+func TestPortalIsJudgedByItsCPUTime(t *testing.T) {
+	benchmarks := portalBenchmarks()
+	c := &benchmarks[slices.IndexFunc(benchmarks, func(c Contest) bool { return c.Name == "portal-direct-chain" })]
+	for percent, want := range map[int64]Verdict{120: Reached, 190: Missed} {
+		run := &result.Result{Real: &result.Real{PortalCPURatio: new(result.FixedRatio(percent, 100))}}
+		row := newRow(c, []measurements{
+			{values: slices.Repeat([]float64{600}, 6), results: slices.Repeat([]*result.Result{run}, 6)},
+			{values: slices.Repeat([]float64{1000}, 6)},
+		})
+		require.Equal(t, want, row.Verdict)
+		require.Equal(t, 0.6, row.Ratio.Median)
+
+		var out bytes.Buffer
+		require.NoError(t, (&Report{Contests: []Row{*row}}).Write(&out))
+		require.Contains(t, out.String(), "portal's CPU at most")
+		require.Contains(t, out.String(), "the portal used "+stats.Number(float64(percent)/100))
+	}
 }
 
 func TestTable(t *testing.T) {

@@ -110,7 +110,7 @@ func portalCPURatio(from, to *counterSnapshot) *result.Fixed {
 	for i := range to.replicas {
 		replica = max(replica, to.replicas[i].CPU-from.replicaCounters(i).CPU)
 	}
-	if replica == 0 {
+	if portal == 0 || replica == 0 {
 		return nil
 	}
 	return new(result.FixedRatio(portal, replica))

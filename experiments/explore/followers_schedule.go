@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -166,7 +167,9 @@ func (sp *Space) drawFaultyFollowers(seed int64, st Strategy) *scenario.Scenario
 	w.Think = strict.Duration((total / time.Duration(d.logUniform(20, 200))).Round(time.Microsecond))
 	if d.oneIn(4) && sp.whyUnusable(Strategy{reconfigures: true}) == "" {
 		s.Membership = drawReconfigurations(s, sp.entry, 1, horizon, sp.randomStream(seed, "members"))
-		changeBlockLengths(s.Membership, sp.randomStream(seed, "block length"))
+		if !slices.ContainsFunc(sp.fixedOptions, func(o string) bool { return strings.HasPrefix(o, scenario.BlockOption+"=") }) {
+			changeBlockLengths(s.Membership, sp.randomStream(seed, "block length"))
+		}
 	}
 	if !sp.benign {
 		addByzantineRelays(s, sp.randomStream(seed, "adversaries"))

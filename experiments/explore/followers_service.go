@@ -10,6 +10,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
 // Names of the invariants on how well correct followers are served after GST.
@@ -159,6 +160,14 @@ func (v *serviceChecker) sample(now protocols.Time) {
 	}
 }
 
+// blockLength returns the number of requests per block in the epoch of a record.
+func (v *serviceChecker) blockLength(r *epoch.Record) int {
+	if length, ok := r.Setting(scenario.BlockOption); ok {
+		return int(length)
+	}
+	return v.x.s.Options.Resolved.Int(scenario.BlockOption)
+}
+
 func (v *serviceChecker) checkBlocks(f *followerRecord, now, steady protocols.Time) {
 	if now == 0 || now < steady && !f.isFaultFreeRelay { // the follower may not be running
 		f.recovered = now >= steady
@@ -171,7 +180,7 @@ func (v *serviceChecker) checkBlocks(f *followerRecord, now, steady protocols.Ti
 	trail := v.x.Gossip.Followers.Follower(int(name)).Trail()
 	orphaned := trail.Record().Epoch >= 2 && f.height < trail.Begun()
 	// Followers cross a change of the block length by a state transfer.
-	_, resized := trail.Record().Setting(scenario.BlockOption)
+	resized := v.blockLength(trail.At(trail.Begun())) != v.blockLength(trail.Record())
 	mayTransfer := orphaned || resized && f.height <= trail.Begun()
 	f.height = s.Applied
 	if s.Transfers > f.stateTransferCount && (f.recovered || f.isFaultFreeRelay) && !mayTransfer {

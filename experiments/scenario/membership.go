@@ -67,7 +67,7 @@ func (s *Scenario) checkMembership(c *Catalog, e *protocols.Entry) error {
 			return fail(i, ".at", "%s is before the change above it; write them in order", c.At)
 		}
 		if c.Block > 0 && (!s.Gossip.Tiered() || s.Gateways != nil) {
-			return fail(i, ".block", "the block length can change only in a scenario with relays and without portals; leave it out")
+			return fail(i, ".block", "the block length can change only in a scenario with relays and without portals; set gossip.roster: signed, or leave it out")
 		}
 		last = c.At
 		stay, minStay := len(members), epoch.Stay(e.FaultModel, len(members), f, cmp.Or(c.F, f))

@@ -33,7 +33,9 @@ var tagRanges = []struct {
 	{0x0118, 0x0119, Certificates}, // package vouch
 	{0x0700, 0x080f, Other},        // gossip and agents
 	{0x0810, 0x081f, Devices},      // package gateway
-	{0x0820, 0x09ff, Other},        // followers and epochs
+	{0x0820, 0x082d, Other},        // followers
+	{0x082e, 0x082f, Certificates}, // the followers' proofs of age
+	{0x0830, 0x09ff, Other},        // epochs
 }
 
 // Of returns the layer of a message type.
