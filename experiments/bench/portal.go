@@ -37,7 +37,7 @@ const (
 )
 
 // maxPortalCPURatio is the target for a portal's CPU time, relative to that of the busiest replica.
-const maxPortalCPURatio = 1.5
+const maxPortalCPURatio = 1.6
 
 var portalProtocols = []string{"quorum", "chain", "rbft", "xpaxos"}
 
