@@ -27,7 +27,7 @@ type Contest struct {
 	Window time.Duration
 
 	reportsPauses, needsBaseline bool
-	// judgesPortalCPU makes Aim apply to the CPU time of A's portal, relative to that of the busiest replica.
+	// judgesPortalCPU makes Aim apply to the CPU time of A's portal, divided by the busiest replica's CPU time.
 	judgesPortalCPU bool
 }
 

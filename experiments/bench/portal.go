@@ -36,7 +36,7 @@ const (
 	senderBalance                          = 1_000_000_000
 )
 
-// maxPortalCPURatio is the target for a portal's CPU time, relative to that of the busiest replica.
+// maxPortalCPURatio is the target for a portal's CPU time, divided by the busiest replica's CPU time.
 const maxPortalCPURatio = 1.6
 
 var portalProtocols = []string{"quorum", "chain", "rbft", "xpaxos"}
@@ -72,7 +72,7 @@ func portalBenchmarks() (list []Contest) {
 	return list
 }
 
-// portalCPU summarises the portal's CPU time relative to that of the busiest replica. It returns nil if no run has it.
+// portalCPU summarises Real.PortalCPURatio over the runs. It returns nil if no run has that ratio.
 func portalCPU(results []*result.Result) (*Middle, stats.Summary) {
 	var ratios []float64
 	for _, r := range results {

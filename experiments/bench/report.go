@@ -51,8 +51,8 @@ type Row struct {
 	B    *Half  `json:"b,omitempty"`
 	// Ratio is the median of the pairs' ratios A / B, or the median of A if B is nil.
 	Ratio *Middle `json:"ratio,omitempty"`
-	// PortalCPU is the CPU time of A's portal divided by that of the busiest replica. If it is set, Aim applies to it
-	// instead of Ratio.
+	// PortalCPU is the CPU time of A's portal divided by the busiest replica's CPU time. If it is set, Aim applies to
+	// it instead of Ratio.
 	PortalCPU *Middle `json:"portal_cpu_ratio,omitempty"`
 	Aim       Aim     `json:"aim"`
 	Verdict   Verdict `json:"verdict,omitempty"`

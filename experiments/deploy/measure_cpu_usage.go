@@ -100,7 +100,7 @@ func reportCPUUsage(r *result.Result, x *result.Real, a, b *cpuSnapshot) {
 	}
 }
 
-// portalCPURatio divides the CPU time of the busiest portal between two snapshots by that of the busiest replica. It
+// portalCPURatio divides the busiest portal's CPU time between two snapshots by the busiest replica's CPU time. It
 // returns nil if the system reports no CPU time.
 func portalCPURatio(from, to *counterSnapshot) *result.Fixed {
 	var portal, replica int64

@@ -99,7 +99,7 @@ func (sp *Space) drawBackstopSchedule(seed int64, st Strategy) Schedule {
 // maxBackstopLoad keeps a schedule of the strategy "backstop" within the Budget.
 const maxBackstopLoad = 10 * time.Minute
 
-// setOwnAndBackupOption sets an option of the protocol and that of its Backup, as far as they exist.
+// setOwnAndBackupOption sets an option of the protocol and the matching option of its Backup, if they exist.
 func (sp *Space) setOwnAndBackupOption(s *scenario.Scenario, name, value string) {
 	for _, o := range sp.entry.Options {
 		if o.Name == name || o.Name == backupOptionPrefix+name {

@@ -20,6 +20,6 @@ func TestLayerTablesListOnlyTheRunsThatHaveShares(t *testing.T) {
 		}
 	}
 	tables := layerTables(groups)
-	require.Len(t, tables, 1, "without a channel there is no airtime")
+	require.Len(t, tables, 1, "airtime is reported only for a shared channel")
 	require.Equal(t, [][]string{{groups[0].Label(), "25.00", "-", "-", "-", "75.00"}}, tables[0].Rows)
 }

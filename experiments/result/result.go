@@ -388,7 +388,7 @@ type Real struct {
 	HostPermille   int `json:"host_cpu_permille" doc:"share of the cores of the machine that was used in the window, by all processes; -1 is unknown"`
 	OthersPermille int `json:"others_cpu_permille" doc:"share used by processes outside the run; -1 is unknown"`
 	// PortalCPURatio is nil without portals.
-	PortalCPURatio *Fixed `json:"portal_cpu_ratio,omitempty" doc:"CPU time of the busiest portal in the window, divided by that of the busiest replica"`
+	PortalCPURatio *Fixed `json:"portal_cpu_ratio,omitempty" doc:"CPU time of the busiest portal in the window, divided by the busiest replica's CPU time"`
 	// Positions counts the positions of the total order that were executed during the run. The field Compared counts the
 	// positions that were compared between at least two replicas.
 	Positions int64 `json:"positions" doc:"positions of the total order that were executed"`

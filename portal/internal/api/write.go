@@ -244,7 +244,7 @@ func (s *server) setFinalResponse(w *txRequest) {
 // confirmed after all, and resubmits the transaction if the state was forged.
 func (s *server) sendTrusted(ctx context.Context, op []byte) (r ledger.Receipt, err error) {
 	send := func() { r, err = s.sender.Send(ctx, op) }
-	if s.ledger.IfTrusted(send) { // the usual case needs no timer besides that of s.sender
+	if s.ledger.IfTrusted(send) { // s.sender has its own timeout, so the usual case needs no timer
 		return r, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, submissionTimeout)
