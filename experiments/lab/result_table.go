@@ -3,7 +3,6 @@
 package lab
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -108,7 +107,10 @@ func printResult(w IO, r *result.Result) error {
 	if len(r.Traffic) == 0 {
 		return nil
 	}
-	return cmp.Or(writeLayers(w.Out, r.Layers), writeTraffic(w.Out, r.Traffic))
+	if err := writeLayers(w.Out, r.Layers); err != nil {
+		return err
+	}
+	return writeTraffic(w.Out, r.Traffic)
 }
 
 // recoveryRows describes the latency before and after a crash.
