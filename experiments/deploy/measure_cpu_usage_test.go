@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/internal/system/cgroup"
 )
@@ -39,4 +40,21 @@ func TestThrottledRun(t *testing.T) {
 	require.False(t, r.Validity.Valid)
 	require.Len(t, r.Validity.Reasons, 1)
 	require.Contains(t, r.Validity.Reasons[0], "in 12 periods of the window, for 340ms")
+}
+
+func TestPortalCPURatioComparesTheBusiestProcessesInTheWindow(t *testing.T) {
+	snapshot := func(portals, replicas []int64) *counterSnapshot {
+		s := new(counterSnapshot)
+		for _, cpu := range portals {
+			s.gateways = append(s.gateways, node.Counters{CPU: cpu})
+		}
+		for _, cpu := range replicas {
+			s.replicas = append(s.replicas, node.Counters{CPU: cpu})
+		}
+		return s
+	}
+	from := snapshot([]int64{900, 100}, []int64{700, 100})
+	require.Equal(t, 1.5, portalCPURatio(from, snapshot([]int64{950, 400}, []int64{800, 300})).Float())
+	require.Nil(t, portalCPURatio(from, snapshot([]int64{900, 100}, []int64{800, 300})), "the portals report no CPU time")
+	require.Nil(t, portalCPURatio(from, snapshot([]int64{950, 400}, []int64{700, 100})), "the replicas report no CPU time")
 }
