@@ -48,7 +48,7 @@ func TestDeferredMessagesAreBounded(t *testing.T) {
 func TestCrashDetectorTracksBoundedNumberOfClients(t *testing.T) {
 	r := startStubbed(t, stubSetup{adaptive: true})
 	for i := range protocols.NodeID(maxTrackedClients + 1) {
-		r.detectCrash(firstClient+i, 0)
+		r.detectCrash(protocols.RequestKey{Client: firstClient + i}, 0)
 	}
-	require.Equal(t, maxTrackedClients, len(r.detector.probingClients))
+	require.Equal(t, maxTrackedClients, len(r.detector.probes))
 }

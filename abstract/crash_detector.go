@@ -3,6 +3,7 @@
 package abstract
 
 import (
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -16,15 +17,15 @@ type crashDetector struct {
 	timeout  time.Duration
 	// quorumReplied is set if n-f replicas replied within half the timeout. Otherwise the network is considered slow.
 	quorumReplied bool
-	// probingClients lists the clients that sent PROBE during the detection. If the instance stops, they are redirected
-	// without having to ask again.
-	probingClients protocols.Group
+	// probes lists the requests that clients named in a PROBE during the detection. If the instance stops, those clients
+	// are redirected without having to ask again.
+	probes []protocols.RequestKey
 }
 
 const timerDetector uint32 = 0x4108
 
 // detectCrash pings all replicas. waited is the client's wait so far, which reflects its usual latency.
-func (x *Replica) detectCrash(client protocols.NodeID, waited time.Duration) {
+func (x *Replica) detectCrash(probed protocols.RequestKey, waited time.Duration) {
 	if !x.adaptive() || x.Stopped() || x.current.number == 0 || x.inBackup() {
 		return
 	}
@@ -37,9 +38,17 @@ func (x *Replica) detectCrash(client protocols.NodeID, waited time.Duration) {
 		x.env.Multicast(x.cfg.Replicas, &ping{})
 		x.env.SetTimer(d.timeout/2, timerDetector, x.current.number)
 	}
-	if len(d.probingClients) < maxTrackedClients {
-		d.probingClients = append(d.probingClients, client)
+	if len(d.probes) < maxTrackedClients {
+		d.probes = append(d.probes, probed)
 	}
+}
+
+// probedRequestsAreOver reports whether all probing clients have since sent their next request. A peer is then silent
+// for another reason, such as a pong that is queued behind the bundles of a portal on the same machine. A client whose
+// next request stalls too starts another detection.
+func (x *Replica) probedRequestsAreOver() bool {
+	isCurrent := func(k protocols.RequestKey) bool { return x.current.lastExecuted[k.Client].timestamp <= k.Timestamp }
+	return len(x.detector.probes) < maxTrackedClients && !slices.ContainsFunc(x.detector.probes, isCurrent)
 }
 
 // onDetectorTimer runs halfway through the detection timeout and again at its end. It stops the instance if, both
@@ -52,7 +61,7 @@ func (x *Replica) onDetectorTimer(instance uint64) {
 		}
 	}
 	switch {
-	case instance != x.current.number || silent == 0 || silent > x.cfg.F:
+	case instance != x.current.number || silent == 0 || silent > x.cfg.F || x.probedRequestsAreOver():
 		*d = crashDetector{}
 	case !d.quorumReplied:
 		d.quorumReplied = true

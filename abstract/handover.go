@@ -119,10 +119,10 @@ func (x *Replica) handOver() {
 	if h.deadline == h.firstSentAt || !enough && now >= h.deadline {
 		x.retransmit(func() { x.env.Multicast(x.cfg.Replicas, x.signedAbort(own)) })
 	}
-	for _, client := range x.detector.probingClients {
-		x.redirectClient(client)
+	for _, probed := range x.detector.probes {
+		x.redirectClient(probed.Client)
 	}
-	x.detector.probingClients = nil
+	x.detector.probes = nil
 	if enough && !h.hasQuorum {
 		h.retryInterval = min(h.retryInterval, 2*firstWait)
 		h.hasQuorum, h.deadline = true, now.Add(x.handoverDelay(aborts)+1)

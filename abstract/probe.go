@@ -18,7 +18,7 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	held := x.holdsRequest(k) && !x.needsRetransmission(k)
 	stalled := !x.isClientQueued(client, m, held)
 	if stalled {
-		x.detectCrash(client, time.Duration(m.Waited))
+		x.detectCrash(k, time.Duration(m.Waited))
 	}
 	if x.clientMayBeInEarlierInstance(k) {
 		x.redirectClient(client)
