@@ -24,7 +24,7 @@ import (
 type Versions struct{ Oldest, Newest uint16 }
 
 // Speaks is the range of versions that this release supports.
-var Speaks = Versions{1, 3}
+var Speaks = Versions{1, 4}
 
 // maxVersions is the maximum number of versions in a range.
 const maxVersions = 16

@@ -75,6 +75,9 @@ func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	hop := fsync + 2*radio.replica + maxTransferDelay(t, replicas, replicas, 0, frequentLossPPM)
 	d.Batch = maxTransmitTime(t, replicas, min(s.ActiveClients(), maxBatchRequests)*size)
 	d.Pass = 2*d.Client + d.Batch + time.Duration(s.N-1)*(hop+d.Batch)
+	for i := range t.Channels {
+		d.SharedChannel = d.SharedChannel || 2*countStations(t, i, t.Replicas, s.N) > s.N
+	}
 	d.Expected = estimatePerformance(s, t, replicas, costs.Replica(replicas[0]), medianSync, radio)
 	d.Expected.Stall = d.Client + d.Replica
 	return d, nil

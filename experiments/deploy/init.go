@@ -107,6 +107,7 @@ func Init(dir string, o InitOptions) error {
 	if err != nil {
 		return err
 	}
+	o.Scenario = cluster.ScenarioForVersion(o.Scenario, version)
 	top, err := shapingTopology(o.Scenario, o.usesSeparateClientHosts())
 	if err != nil {
 		return err

@@ -115,6 +115,8 @@ func (sp *Space) drawCombinedSchedule(seed int64, st Strategy) Schedule {
 	f := faultDraw{draw: sp.randomStream(seed, "faults"), s: s, horizon: horizon}
 	if d.percentChance(o.byzantinePercent) && !sp.benign {
 		f.byzantine = sp.addColluders(s, oneOf(d, o.attacks...), sp.randomStream(seed, "adversaries"))
+	} else if r := sp.randomStream(seed, "misroute"); o.byzantinePercent > 0 && !sp.benign && hasReaders(s) && r.oneIn(3) {
+		f.byzantine = sp.addMisrouters(s, r)
 	}
 	if d.percentChance(o.timedClientPercent) {
 		addTimedClient(s, f.byzantine, sp.randomStream(seed, "timed client"))

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/certroute"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -36,6 +37,7 @@ type finalityChecker struct {
 	recovered      map[protocols.NodeID]bool
 	slotByIndex    map[replicaAtIndex]uint64
 	confirms       map[confirmLink]*heightTimeline
+	macOrigins     map[string]confirmOrigin
 	finalizedSlots []finalizedSlot
 	// executions holds the replicas that have executed each request. acknowledged holds the first acknowledged request
 	// for each view and set of witnesses.
@@ -99,17 +101,28 @@ func newFinalityChecker(n, t int, byzantine func(protocols.NodeID) bool) *finali
 		slotByIndex: map[replicaAtIndex]uint64{}, confirms: map[confirmLink]*heightTimeline{}, silentDepartures: map[replicaInView]viewDeparture{},
 		startedViews: map[string]uint64{}, viewsAtRestart: map[protocols.NodeID]map[string]uint64{},
 		executions: map[protocols.RequestKey]execution{}, checkpointViews: map[string]uint64{},
+		macOrigins: map[string]confirmOrigin{},
 	}
 }
 
 func (o *finalityChecker) onStep(t netsim.Transit) {
-	if m, ok := t.Message.(*smr.Confirm); ok {
-		link := confirmLink{t.From, replicaInView{replicaInEpoch{t.To, t.Path}, m.Term}}
-		if o.confirms[link] == nil {
-			o.confirms[link] = new(heightTimeline)
-		}
-		o.confirms[link].add(t.At, m.Position)
+	switch m := t.Message.(type) {
+	case *smr.Confirm:
+		o.countConfirm(t, confirmOrigin{t.From, m.Term, m.Position})
+	case *certroute.ConfirmVector:
+		o.onConfirmVector(t, m)
+	case *certroute.ForwardedConfirms:
+		o.onForwardedConfirms(t, m)
 	}
+}
+
+// countConfirm records that a CONFIRM has reached the receiver of t.
+func (o *finalityChecker) countConfirm(t netsim.Transit, c confirmOrigin) {
+	link := confirmLink{c.witness, replicaInView{replicaInEpoch{t.To, t.Path}, c.term}}
+	if o.confirms[link] == nil {
+		o.confirms[link] = new(heightTimeline)
+	}
+	o.confirms[link].add(t.At, c.position)
 }
 
 // Observe implements protocols.Observer.

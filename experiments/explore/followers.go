@@ -118,6 +118,12 @@ func (c *certifiedHeights) Observe(at protocols.Time, node protocols.NodeID, e *
 	}
 }
 
+// certifiableHeight returns the height up to which f+1 correct replicas have finalized the requests, and can thus
+// certify them without a Byzantine replica's vote.
+func (c *certifiedHeights) certifiableHeight(f int) uint64 {
+	return slices.Sorted(slices.Values(c.finalIndexes))[len(c.finalIndexes)-1-f]
+}
+
 func (*certifiedHeights) Finish(protocols.Time) []protocols.Violation { return nil }
 
 // requiredHeight returns the height that followers must reach: normally the last certified height. With checks.timely

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/stealth"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/internal/format/strict"
@@ -55,6 +56,9 @@ func (sp *Space) drawFollowersSchedule(seed int64, st Strategy) Schedule {
 	}
 	if attacks != nil && !sp.benign {
 		if attack, i := attacks[d.IntN(len(attacks))], d.IntN(s.N); attack != "" {
+			if attack == "by-type" && sp.randomStream(seed, "misroute").oneIn(3) {
+				attack = stealth.Misroute
+			}
 			sp.addByzantineValidator(s, replicaNode(i), attack, d)
 			if attack == "sparse-votes" || d.oneIn(2) { // let the attacker's messages overtake all others
 				distant = slices.Delete(distant, i, i+1)
@@ -128,6 +132,9 @@ func (sp *Space) addByzantineValidator(s *scenario.Scenario, validator scenario.
 			"plan": d.intString(1, 1_000_000), "rate": d.intString(100, 700),
 			"by": (time.Duration(d.between(1, 50)*d.between(1, 100)) * time.Millisecond).String(),
 		},
+	}
+	if attack == stealth.Misroute {
+		options[attack] = drawMisrouteOptions(d)
 	}
 	s.Adversaries = append(s.Adversaries,
 		scenario.Adversary{Nodes: []scenario.Node{validator}, Attack: attack, Options: scenario.Options{Set: options[attack]}})

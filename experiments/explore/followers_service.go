@@ -64,6 +64,7 @@ type followerRecord struct {
 	recovered          bool
 	stateTransferCount uint64
 	height             uint64 // at the last sample
+	crossedAt          uint64 // the height after the last state transfer that a reconfiguration made necessary
 	growth             lagGrowth
 	// timeInGossip and timeOutOfGossip are how long the relay has and has not been a gossip member.
 	timeInGossip, timeOutOfGossip time.Duration
@@ -141,8 +142,8 @@ func (v *serviceChecker) sample(now protocols.Time) {
 		servable := min(x.certifiedHeights.heightByReplica[i], x.progress.executedIndex[i])
 		if x.s.Checks.Timely && x.Entry.FaultModel == protocols.CrossFault && len(x.s.Byzantine()) > 0 {
 			// Count only final blocks. If a Byzantine replica withholds its CONFIRM, even a certified block stays tentative
-			// at this replica until the view ends.
-			servable = min(servable, x.certifiedHeights.finalIndexes[i])
+			// at this replica until the view ends. An earlier block may also lack the votes of the other replicas.
+			servable = min(servable, x.certifiedHeights.finalIndexes[i], x.certifiedHeights.certifiableHeight(x.s.F))
 		}
 		v.servableHeights[i].add(now, servable)
 		if x.Faulty(id) || x.progress.isNonMember[i] {
@@ -181,8 +182,12 @@ func (v *serviceChecker) checkBlocks(f *followerRecord, now, steady protocols.Ti
 	orphaned := trail.Record().Epoch >= 2 && f.height < trail.Begun()
 	// Followers cross a change of the block length by a state transfer.
 	resized := v.blockLength(trail.At(trail.Begun())) != v.blockLength(trail.Record())
-	mayTransfer := orphaned || resized && f.height <= trail.Begun()
+	// A follower's peers cross at different heights, so they may also lack the first block after its new state.
+	mayTransfer := orphaned || resized && f.height <= trail.Begun() || f.crossedAt > 0 && f.height == f.crossedAt
 	f.height = s.Applied
+	if s.Transfers > f.stateTransferCount && mayTransfer {
+		f.crossedAt = s.Applied
+	}
 	if s.Transfers > f.stateTransferCount && (f.recovered || f.isFaultFreeRelay) && !mayTransfer {
 		v.recordViolation(invariantContinuity, f.id,
 			"follower m%d stayed connected, but needed a state transfer to reach height %d", name, s.Applied)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/certroute"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/protocols"
@@ -21,7 +22,7 @@ import (
 func drawOptions(decl []protocols.Option, scale int64, d draw) map[string]string {
 	set := make(map[string]string)
 	for _, o := range decl {
-		if o.Weakens || o.Name == edge.Name { // the option "edge" is drawn separately, in drawEdgeOption
+		if o.Weakens || o.Name == edge.Name || o.Name == certroute.ForwarderOption { // see drawEdgeOption and drawForwarder
 			continue
 		}
 		change := d.oneIn(2)
@@ -69,7 +70,7 @@ func drawSmallValues(o *scenario.Options, decl []protocols.Option, d draw) {
 		o.Set = make(map[string]string)
 	}
 	for _, x := range decl {
-		if x.Kind == protocols.OptionInt && !x.Weakens && !d.oneIn(4) {
+		if x.Kind == protocols.OptionInt && !x.Weakens && x.Name != certroute.ForwarderOption && !d.oneIn(4) {
 			o.Set[x.Name] = formatOption(x, d.logUniform(x.Min, min(x.Max, x.Min+15)))
 		}
 	}

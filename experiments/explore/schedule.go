@@ -140,6 +140,7 @@ func (sp *Space) newScenario(seed int64, st Strategy) *scenario.Scenario {
 func (sp *Space) newSchedule(seed int64, st Strategy, s *scenario.Scenario) Schedule {
 	sp.drawSwitchingRule(s, sp.randomStream(seed, "switching"))
 	sp.drawEdgeOption(s, sp.randomStream(seed, "edge"))
+	sp.drawForwarder(s, sp.randomStream(seed, "forwarder"))
 	return Schedule{
 		Seed: seed, Strategy: st.Name, Scenario: s, strategyFilter: sp.strategyFilter, noFailpoints: sp.noFailpoints,
 		benign: sp.benign, blackBox: sp.blackBox, fixedOptions: sp.fixedOptions, twinRounds: sp.twinRounds, customApp: sp.customApp,

@@ -64,6 +64,9 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		if missingSwitchingSetting(c) != nil {
 			steps += ", enable adaptive switching"
 		}
+		if cluster.MissingForwarder(c.Cluster, catalog) != nil {
+			steps += ", enable the forwarder of CONFIRM messages"
+		}
 		return w.printDryRun("%s", steps)
 	}
 	daemon, err := deploy.DaemonOf(catalog)
@@ -85,7 +88,8 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	r, raises := c.Record(), o.Rules != 0 && o.Rules > c.Rules()
 	certificates, switching := c.MissingCertificates(), missingSwitchingSetting(c)
-	if r.Version >= epoch.MaxVersion() && !raises && certificates == nil && switching == nil {
+	settings := slices.Concat(certificates, switching, cluster.MissingForwarder(c.Cluster, catalog))
+	if r.Version >= epoch.MaxVersion() && !raises && len(settings) == 0 {
 		fmt.Fprintf(w.textWriter(), "%s is at version %d, the newest that this release supports\n", o.Dir, r.Version)
 		if o.Rules != 0 {
 			fmt.Fprintf(w.textWriter(), "the ledger already uses version %d of the rules\n", c.Rules())
@@ -100,7 +104,7 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	if err != nil {
 		return err
 	}
-	plan.Version, plan.Settings = epoch.MaxVersion(), append(certificates, switching...)
+	plan.Version, plan.Settings = epoch.MaxVersion(), settings
 	before := 0
 	if raises {
 		if err := checkRulesSupported(ctx, c, o.Rules); err != nil {

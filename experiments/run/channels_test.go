@@ -164,7 +164,8 @@ func TestLayersMatchTheTrafficOfTheirMessageTypes(t *testing.T) {
 		return share
 	}
 	want := []float64{
-		airtimeOf("REQ", "RESP", "CHECKPOINT"), airtimeOf("CONFIRM", "CERTIFY", "FETCH-BLOCK", "BLOCK", "CHALLENGE", "VOUCH"),
+		airtimeOf("REQ", "RESP", "CHECKPOINT"),
+		airtimeOf("CONFIRM", "CERTIFY", "WANT-VOTES", "CERTIFICATE", "FETCH-BLOCK", "BLOCK", "CHALLENGE", "VOUCH"),
 		airtimeOf("DEVICE-SUBMIT", "DEVICE-ANSWER"), airtimeOf("CLOCK-REQUEST", "CLOCK-REPORT", "PROBE", "BUSY", "ECHO"),
 		airtimeOf(transportTrafficLabel),
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/certroute"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
@@ -39,6 +40,8 @@ type Delays struct {
 	// to a cap. Pass is the latency of a request that waits for such a batch, and then passes through all replicas in
 	// sequence.
 	Batch, Pass time.Duration
+	// SharedChannel is true if most replicas are stations of one channel.
+	SharedChannel bool
 	// Expected is the estimated common-case performance, which is used to size the workload.
 	Expected workloads.Estimate
 }
@@ -69,9 +72,9 @@ const (
 // defaults already suited the topology.
 func (s *Scenario) Derived() map[string]string { return maps.Clone(s.derivedValues) }
 
-// deriveTiming adapts the scenario to the delays of its topology. It raises the timeouts that the scenario omits, and
-// lets the application choose the ledger's periods, such as the clock tick. The derived values become part of the
-// scenario, as if they were in the file.
+// deriveTiming adapts the scenario to the delays of its topology. It raises the timeouts that the scenario omits,
+// decides on a forwarder for CONFIRM, and lets the application choose the ledger's periods, such as the clock tick. The
+// derived values become part of the scenario, as if they were in the file.
 func (s *Scenario) deriveTiming(c *Catalog, app *App, defaultClients bool) error {
 	if s.Timing == TimingFixed || c.Delays == nil {
 		return nil
@@ -80,17 +83,20 @@ func (s *Scenario) deriveTiming(c *Catalog, app *App, defaultClients bool) error
 	if err != nil {
 		return s.doc.Errorf("topology", "%v", err)
 	}
-	timeouts := map[string]int64{}
+	derived := map[string]int64{}
 	for _, o := range s.entry.Options {
 		t := int64(roundUpToTwoDigits(d.minimumOf(o)))
 		if s.Timing == TimingLong && o.Hops+o.ClientHops > 0 {
 			t = longTimeoutFactor * min(max(t, o.Default), math.MaxInt64/longTimeoutFactor)
 		}
 		if t > 0 && t > o.Default {
-			timeouts[o.Name] = t
+			derived[o.Name] = t
 		}
 	}
-	if err := s.deriveOptions(&s.Options, "options", timeouts); err != nil {
+	if s.Certifies() && s.Options.Resolved.Int(BlockOption) > 0 {
+		derived[certroute.ForwarderOption] = certroute.DeriveForwarderOption(s.Machines(), d.SharedChannel)
+	}
+	if err := s.deriveOptions(&s.Options, "options", derived); err != nil {
 		return err
 	}
 	latency := d.requestLatency(s.entry.Options)

@@ -86,7 +86,7 @@ With --set, the command only changes options of the protocol, in one reconfigura
 	}
 	cmd.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up")
 	cmd.Flags().IntVar(&o.Rules, "rules", 0, "raise the rules of the marketplace or your application to this version; irreversible")
-	cmd.Flags().StringArrayVar(&o.Set, "set", nil, "change options.block=N or options.edge=true|false; repeatable")
+	cmd.Flags().StringArrayVar(&o.Set, "set", nil, "change options.block=N, options.edge=true|false or options.forwarder_from=N; repeatable")
 	addDeployFlags(cmd.Flags(), &o.SSH)
 	addDryRunFlag(cmd.Flags(), &o.DryRun)
 	return cmd

@@ -60,7 +60,7 @@ type Cluster struct {
 	BatchDigest int `key:"batch_digest" min:"0" max:"2" doc:"version of RBFT's batch digest below cluster version 4; 1 if omitted; it cannot change in an existing cluster"`
 	// InitialVersion is the cluster version of the first epoch. Version 1 is stored as 0, which omits initial_version
 	// from the file, because releases up to 0.4 reject that YAML key.
-	InitialVersion int `key:"initial_version" min:"0" max:"6" doc:"cluster version of the first epoch; 1 if omitted; it cannot change"`
+	InitialVersion int `key:"initial_version" min:"0" max:"7" doc:"cluster version of the first epoch; 1 if omitted; it cannot change"`
 	// TopologyFile names the file that describes the topology to emulate on the links between the processes.
 	TopologyFile string    `key:"topology" doc:"topology file for link shaping, in the same directory; if omitted, links are not shaped"`
 	Replicas     []Replica `key:"replicas" doc:"the replicas, in order"`

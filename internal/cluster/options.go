@@ -9,15 +9,18 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/certroute"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/consensus/padding"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
 const (
 	blockKey           = "options." + scenario.BlockOption
+	forwarderKey       = "options." + certroute.ForwarderOption
 	certificatesOption = "certificates"
 	// retainedRequestCount is how many requests a replica keeps for readers that fall behind.
 	retainedRequestCount = 1 << 16
@@ -79,10 +82,12 @@ func OptionSettings(c *Cluster, overrides []string) (settings []epoch.Setting, e
 func (c *Cluster) optionSettings(key, value string) ([]epoch.Setting, error) {
 	options := OptionsAt(c, c.Record())
 	switch {
-	case key != blockKey && key != scenario.EdgeKey:
-		return nil, fmt.Errorf("only %s and %s can change in a running cluster", blockKey, scenario.EdgeKey)
+	case key != blockKey && key != scenario.EdgeKey && key != forwarderKey:
+		return nil, fmt.Errorf("only %s, %s and %s can change in a running cluster", blockKey, scenario.EdgeKey, forwarderKey)
 	case !options.Has(strings.TrimPrefix(key, "options.")):
 		return nil, fmt.Errorf("%s does not have this option", c.scenario.Protocol)
+	case key == forwarderKey:
+		return c.forwarderSettings(value)
 	case key == scenario.EdgeKey:
 		on, err := strict.ParseBool(value)
 		if err != nil || on == edge.On(options) {
@@ -104,4 +109,35 @@ func (c *Cluster) optionSettings(key, value string) ([]epoch.Setting, error) {
 	default:
 		return BlockSettings(c, length), nil
 	}
+}
+
+func (c *Cluster) forwarderSettings(value string) ([]epoch.Setting, error) {
+	switch witnesses, err := strconv.Atoi(value); {
+	case err != nil || witnesses < 0 || witnesses > protocols.MaxReplicas:
+		return nil, fmt.Errorf("the allowed range is 0 to %d", protocols.MaxReplicas)
+	case c.Record().Version < certroute.ClusterVersion:
+		return nil, fmt.Errorf("a forwarder needs cluster version %d, and %s has version %d; first run: "+
+			"edgebft cluster upgrade %[2]s", certroute.ClusterVersion, c.Dir, c.Record().Version)
+	case witnesses == OptionsAt(c, c.Record()).Int(certroute.ForwarderOption):
+		return nil, nil
+	default:
+		return []epoch.Setting{{Name: certroute.ForwarderOption, Value: int64(witnesses)}}, nil
+	}
+}
+
+// MissingForwarder returns the setting that a new cluster with the same topology and the current members would derive
+// for its CONFIRM messages. It returns nil if the scenario or the membership record has decided on a forwarder.
+func MissingForwarder(c *Cluster, catalog *scenario.Catalog) []epoch.Setting {
+	record := c.Record()
+	_, inScenario := c.scenario.Options.Set[certroute.ForwarderOption]
+	_, inRecord := record.Setting(certroute.ForwarderOption)
+	if inScenario || inRecord || !OptionsAt(c, record).Has(certroute.ForwarderOption) || catalog.Delays == nil {
+		return nil
+	}
+	delays, err := catalog.Delays(c.scenario)
+	witnesses := certroute.DeriveForwarderOption(len(record.Members), err == nil && delays.SharedChannel)
+	if witnesses == 0 {
+		return nil
+	}
+	return []epoch.Setting{{Name: certroute.ForwarderOption, Value: witnesses}}
 }

@@ -5,8 +5,10 @@ package cluster
 import (
 	"cmp"
 	"fmt"
+	"maps"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/certroute"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
@@ -27,6 +29,18 @@ func InitialVersion(s *scenario.Scenario, requested int) (int, error) {
 		return 0, fmt.Errorf("%d is not a valid cluster version; %s supports 1 to %d", requested, limitedBy, newest)
 	}
 	return cmp.Or(requested, newest), nil
+}
+
+// ScenarioForVersion returns the scenario to store with a new cluster of the given version. It omits the options that
+// have no effect in that version, because the releases that it is meant for would reject them.
+func ScenarioForVersion(s *scenario.Scenario, version int) *scenario.Scenario {
+	if _, set := s.Options.Set[certroute.ForwarderOption]; !set || version >= certroute.ClusterVersion {
+		return s
+	}
+	older := *s
+	older.Options.Set = maps.Clone(s.Options.Set)
+	delete(older.Options.Set, certroute.ForwarderOption)
+	return &older
 }
 
 // InitialWorkloadRules returns the value of Cluster.WorkloadRules for a new cluster with the given cluster version. The

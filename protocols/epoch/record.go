@@ -45,7 +45,10 @@ const (
 	// versionAnyBlockLength is the cluster version from which any protocol can change its block length. Replicas at this
 	// version also support version 7 of the marketplace's rules.
 	versionAnyBlockLength = 6
-	maxVersion            = versionAnyBlockLength
+	// versionRoutedVotes is the cluster version from which certifying a block takes a linear number of messages. It
+	// changes nothing in this package.
+	versionRoutedVotes = 7
+	maxVersion         = versionRoutedVotes
 
 	// Newest is the highest cluster version that release 0.2 supports.
 	//

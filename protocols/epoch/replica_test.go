@@ -182,5 +182,5 @@ func TestOperatorRejectsAnUpgradeThatWouldStopAMember(t *testing.T) {
 	old := Ready{Record: o.draftDigest, Member: 2, Newest: maxVersion - 1}
 	old.Signature = c.auth(2).Sign(TagReady, old.digest(c.auth(2)))
 	o.onReady(2, &old)
-	require.ErrorContains(t, Verdict(result), "member 2 runs a release that supports cluster versions up to 5, not 6")
+	require.ErrorContains(t, Verdict(result), "member 2 runs a release that supports cluster versions up to 6, not 7")
 }

@@ -25,6 +25,7 @@ package raft
 //msgp:replace protocols.Digest with:[32]byte
 
 import (
+	"github.com/edgebft/edgebft/internal/consensus/certroute"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/internal/consensus/vouch"
 	"github.com/edgebft/edgebft/protocols"
@@ -224,7 +225,8 @@ func Messages() *protocols.MessageTable {
 	shell := append(smr.MessageTypes(), probe.EchoType())
 	plain := shell[:0:0]
 	for _, mt := range shell {
-		if mt.Tag == smr.TagCertify || mt.Tag == vouch.TagChallenge || mt.Tag == vouch.TagVouch {
+		switch mt.Tag {
+		case smr.TagCertify, certroute.TagWantVotes, certroute.TagCertificate, vouch.TagChallenge, vouch.TagVouch:
 			continue
 		}
 		mt.Seal, mt.Parts = protocols.SealNone, nil

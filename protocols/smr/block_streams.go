@@ -16,8 +16,8 @@ const (
 	// maxGrownWindow is the number of requests up to which renewals widen a window. A stream carries at most one window
 	// per round trip.
 	maxGrownWindow = 4096
-	// voteTimeout is how long a block without a certificate holds back later blocks. CERTIFY is not retransmitted, so
-	// the certificate may never form.
+	// voteTimeout is how long a block without a certificate holds back later blocks, in addition to
+	// notary.distributorWait. The certificate may never form.
 	voteTimeout = 4 * time.Second
 )
 
@@ -30,6 +30,8 @@ type blockStream struct {
 	// again, the stream continues beyond the gap: after another round trip, the following block might be pruned too.
 	gapReported bool
 }
+
+func (s blockStream) isOpen() bool { return s.sentUpTo-s.acknowledged < s.window }
 
 // subscribe streams the blocks after a position to reader i.
 //
@@ -58,7 +60,7 @@ func (x *notary) subscribe(i int, after uint64) {
 // pushBlocks sends newly certified blocks to reader i. The stream closes at a new gap and at a block of several pieces,
 // because the reader has to choose what to fetch next.
 func (x *notary) pushBlocks(i int, allow rateLimit) {
-	for s := &x.blockStreams[i]; s.sentUpTo-s.acknowledged < s.window; {
+	for s := &x.blockStreams[i]; s.isOpen(); {
 		b := x.blockAfter(s.sentUpTo, 0)
 		at := b.Certificate.Applied
 		if at == 0 || len(b.Requests) == 0 && at > x.finalizedRequestCount() || x.awaitsVotes(s.sentUpTo, at) {
@@ -91,7 +93,7 @@ func (x *notary) pushBlocksToAll() {
 func (x *notary) awaitsVotes(after, certified uint64) bool {
 	k := x.blocks.firstEndingFrom(after + 1)
 	return k != nil && k.endPosition < certified && k.endPosition-uint64(len(k.requests)) <= after &&
-		x.certs.lacks(k.endPosition) && x.env.Now() < k.voteDeadline
+		x.certs.lacks(k.endPosition) && k.voteDeadline != 0 && x.env.Now() < k.voteDeadline.Add(x.distributorWait())
 }
 
 // expectVotes records when this replica signed the block that ends at a position.

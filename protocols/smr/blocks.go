@@ -33,10 +33,12 @@ type keptBlock struct {
 	endPosition uint64 // position of the block's last request in the history
 	requests    []protocols.Request
 	ownVote     *Certify // this replica's CERTIFY; nil if the block was restored with a certificate, until renewVote
-	// voteDeadline is when streams stop waiting for the block's certificate.
+	// voteDeadline is voteTimeout after this incarnation signed the block, or 0.
 	voteDeadline protocols.Time
 	bundleOffset int64 // blockLog.bundleBytes before this block
 }
+
+func (k *keptBlock) signedAt() protocols.Time { return k.voteDeadline.Add(-voteTimeout) }
 
 // appendRequest appends a request to the open block, or opens a block with its first request. A block that a state
 // transfer has interrupted is not kept; another replica has it.
@@ -110,6 +112,12 @@ func (b *blockLog) firstEndingFrom(position uint64) *keptBlock {
 		return nil
 	}
 	return &b.completeBlocks[i]
+}
+
+// endingAfter returns the complete blocks that end after a position.
+func (b *blockLog) endingAfter(position uint64) []keptBlock {
+	i := sort.Search(len(b.completeBlocks), func(i int) bool { return b.completeBlocks[i].endPosition > position })
+	return b.completeBlocks[i:]
 }
 
 func (b *blockLog) requestsEndingAt(end uint64) []protocols.Request {
@@ -225,10 +233,12 @@ func (x *notary) onFetchBlock(from protocols.NodeID, m *FetchBlock) {
 		x.onPaddingQuery(from)
 	case m.From == 0:
 		x.subscribe(i, m.After)
+		x.wantVotesForReader(m.After)
 	default:
 		if answer := x.blockAfter(m.After, m.From); answer.Certificate.Applied > 0 {
 			x.sendBlock(from, &answer, x.budget.AllowReader)
 		}
+		x.wantVotesForReader(m.After)
 	}
 }
 

@@ -101,17 +101,23 @@ func (c *certifier) floor() uint64 {
 	return 0
 }
 
+// accepts reports whether votes count for the block that ends at applied. executed is this replica's position.
+func (c *certifier) accepts(applied, executed uint64) bool {
+	if c.blockSize == 0 || applied%c.blockSize != 0 || !c.lacks(applied) {
+		return false
+	}
+	number, now, span := applied/c.blockSize, executed/c.blockSize, c.voteWindow()+c.finalityLag
+	return number <= now+span && number+span+c.retainedSpan > now
+}
+
 // add counts a vote with a verified signature, and returns the certificate if the vote completes one. executed is this
 // replica's position. Only a peer's first vote for a block counts. This replica's own vote replaces its earlier one,
 // because it votes again after a state transfer has repaired a diverged state.
 func (c *certifier) add(signer protocols.NodeID, m *Certify, executed uint64) *Certificate {
-	if c.blockSize == 0 || m.Applied%c.blockSize != 0 || !c.lacks(m.Applied) {
+	if !c.accepts(m.Applied, executed) {
 		return nil
 	}
-	number, now, span := m.Applied/c.blockSize, executed/c.blockSize, c.voteWindow()+c.finalityLag
-	if number > now+span || number+span+c.retainedSpan <= now {
-		return nil
-	}
+	now, span := executed/c.blockSize, c.voteWindow()+c.finalityLag
 	stale := 0
 	for stale < len(c.pendingVotes) && c.pendingVotes[stale].blockEnd/c.blockSize+span+c.retainedSpan <= now {
 		stale++
@@ -157,8 +163,7 @@ func (c *certifier) certify(m *Certify, votes []certifyVote) *Certificate {
 	for ; i > 0 && kept[i-1].Applied > cert.Applied; i-- {
 		kept[i-1], kept[i] = kept[i], kept[i-1]
 	}
-	done := c.pendingIndex(m.Applied)
-	c.pendingVotes = slices.Delete(c.pendingVotes, done, done+1)
+	c.pendingVotes = slices.Delete(c.pendingVotes, c.pendingIndex(m.Applied), c.pendingIndex(m.Applied+1))
 	c.dropOldestVotes(c.pendingIndex(c.floor() + 1))
 	return &kept[i]
 }
@@ -272,16 +277,12 @@ func (x *notary) certifyBlock(m *Certify, replayed bool) {
 		return
 	}
 	x.certifyReplayedBlocks()
-	x.certify(m, true)
+	x.signVote(m)
+	x.sendVote(m)
+	x.countOwnVote(m)
 }
 
-// certify signs a block and counts this replica's vote. If broadcast is set, it also sends CERTIFY to the other
-// replicas.
-func (x *notary) certify(m *Certify, broadcast bool) {
-	x.signVote(m)
-	if broadcast {
-		x.env.Multicast(x.cfg.Replicas, m)
-	}
+func (x *notary) countOwnVote(m *Certify) {
 	x.blocks.expectVotes(m.Applied, x.env.Now())
 	x.countCertify(x.env.Self(), m)
 }
@@ -296,18 +297,22 @@ func (x *notary) signVote(m *Certify) {
 
 // certifyReplayedBlocks signs the last blocks of a replayed log. Earlier blocks are skipped: peers no longer accept
 // votes for them, and there may be thousands. CERTIFY is resent only if the cluster has readers, which need the
-// certificates even after all replicas have restarted.
+// certificates even after all replicas have restarted. It goes to all replicas, because the leases are not logged.
 func (x *notary) certifyReplayedBlocks() {
 	list := x.unsignedReplayedVotes
 	x.unsignedReplayedVotes = nil
 	for _, m := range list {
-		x.certify(m, !x.blocks.disabled)
+		x.signVote(m)
+		if !x.blocks.disabled {
+			x.env.Multicast(x.cfg.Replicas, m)
+		}
+		x.countOwnVote(m)
 	}
 }
 
 // onCertify handles CERTIFY.
 func (x *notary) onCertify(from protocols.NodeID, m *Certify, authentic bool) {
-	if authentic && from.IsReplica() && int(from) < x.cfg.N && from != x.env.Self() {
+	if authentic && x.isPeer(from) {
 		x.countCertify(from, m)
 		x.renewVote(m.Applied)
 	}
@@ -323,17 +328,20 @@ func (x *notary) renewVote(applied uint64) {
 	if c == nil || c.Epoch >= x.reconfig.Epoch || k == nil || k.endPosition != applied || k.ownVote != nil {
 		return
 	}
-	k.ownVote = &Certify{Applied: applied, Block: c.Block, Root: c.Root, State: c.State}
-	x.signVote(k.ownVote)
-	x.env.Multicast(x.cfg.Replicas, k.ownVote)
+	x.env.Multicast(x.cfg.Replicas, x.signedVote(applied))
 }
 
 func (x *notary) countCertify(signer protocols.NodeID, m *Certify) {
 	if c := x.certs.add(signer, m, x.finalizedRequestCount()); c != nil {
-		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: c.Applied, Digest: c.Root, Note: Certified})
-		x.passOnCertificate(c)
+		x.onCertified(c)
+		x.distribute(c)
 	}
 	x.pushBlocksToAll()
+}
+
+func (x *notary) onCertified(c *Certificate) {
+	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: c.Applied, Digest: c.Root, Note: Certified})
+	x.passOnCertificate(c)
 }
 
 // Certificate returns this replica's latest certificate, if it has one. The certificate may cover requests that the

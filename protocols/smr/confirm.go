@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/certroute"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -47,6 +48,7 @@ type confirmations struct {
 	lastProgressAt    protocols.Time // when finality last advanced, or waitStart if that is later
 	waitStart         protocols.Time // when the current wait for finality began
 	congestedUntil    protocols.Time // the stall timeout is extended until this time
+	hasDistributors   bool // voteRouting.distributors suits this term
 	awaitingFinality  bool
 	confirmTimerSet   bool
 	reconfirmTimerSet bool
@@ -60,6 +62,12 @@ type witnessProgress struct {
 	// replaces the newest entry.
 	uncheckedConfirms []*Confirm
 	lastAnsweredAt    protocols.Time
+	// directUntil is the time until which the replica gets this replica's CONFIRMs directly, even with a forwarder.
+	directUntil protocols.Time
+}
+
+func (w *witnessProgress) add(m *Confirm) {
+	w.uncheckedConfirms = append(w.uncheckedConfirms[:min(len(w.uncheckedConfirms), maxPendingConfirms-1)], m)
 }
 
 const (
@@ -76,6 +84,11 @@ func (n *Notary) syncTerm() (witnesses protocols.Group, head uint64) {
 	if term != c.term || c.peers == nil {
 		c.term, c.peers, c.sentPosition, c.lastProgressAt = term, make([]witnessProgress, n.cfg.N), 0, n.env.Now()
 		c.termStart, c.waitStart = c.lastProgressAt, c.lastProgressAt
+		n.forwarding.forwardedIndex, n.forwarding.directUntil = 0, 0
+		c.hasDistributors = false
+	}
+	if !c.hasDistributors && len(witnesses) > 0 {
+		c.hasDistributors, n.routing.distributors = true, certroute.Distributors(n.cfg.Replicas, witnesses)
 	}
 	return witnesses, head
 }
@@ -105,6 +118,7 @@ func (n *Notary) Flush() {
 		n.certifyReplayedBlocks()
 	}
 	n.answerChallenges()
+	n.forwardConfirms()
 	c, waited := &n.confirms, n.confirms.awaitingFinality
 	if c.awaitingFinality = !n.epochEnded && (n.blockAwaitsFinality() ||
 		n.backupAwaitsFinality()); !c.awaitingFinality {
@@ -192,7 +206,10 @@ func (n *Notary) onConfirm(from protocols.NodeID, m *Confirm) {
 		return
 	}
 	w, now := &n.confirms.peers[from], n.env.Now()
-	w.uncheckedConfirms = append(w.uncheckedConfirms[:min(len(w.uncheckedConfirms), maxPendingConfirms-1)], m)
+	w.add(m)
+	if m.Ask {
+		w.directUntil = now.Add(directResends * n.protocol.Resend)
+	}
 	if m.Ask && witnesses.Index(n.env.Self()) >= 0 && now.Sub(w.lastAnsweredAt) >= n.protocol.Resend/2 {
 		w.lastAnsweredAt = now
 		n.sendConfirm(protocols.Group{from}, min(head, m.Position), false)
@@ -212,7 +229,7 @@ func (n *Notary) sendConfirm(to protocols.Group, position uint64, ask bool) {
 	}
 }
 
-// Timeout handles the timers of the CONFIRM exchange, and reports whether t was one of them.
+// Timeout handles the timers of the exchanges of CONFIRM and CERTIFY, and reports whether t was one of them.
 func (n *Notary) Timeout(t protocols.Timer) bool {
 	c := &n.confirms
 	switch t.Kind {
@@ -220,11 +237,13 @@ func (n *Notary) Timeout(t protocols.Timer) bool {
 		c.confirmTimerSet = false
 		if witnesses, head := n.syncTerm(); witnesses.Index(n.env.Self()) >= 0 {
 			c.sentPosition = head
-			n.sendConfirm(n.cfg.Replicas, head, false)
+			n.broadcastConfirm(witnesses, head)
 		}
 	case timerReconfirm:
 		c.reconfirmTimerSet = false
 		n.requestOverdueConfirms()
+	case timerWantVotes:
+		n.onWantVotesTimer()
 	default:
 		return false
 	}
@@ -239,12 +258,19 @@ func (n *Notary) requestOverdueConfirms() {
 		return
 	}
 	waited := n.env.Now().Sub(c.lastProgressAt)
-	if waited >= n.protocol.Resend {
+	next := max(n.protocol.Resend, min(waited, n.protocol.Timeout/4))
+	if n.usesForwarder(witnesses) {
+		if left := n.forwarderWaitLeft(); left > 0 {
+			next = min(next, left)
+		} else {
+			n.requestDirectConfirms(witnesses, head)
+		}
+	} else if waited >= n.protocol.Resend {
 		current := func(id protocols.NodeID) bool { return n.positionConfirmedBy(id, head) >= head }
 		n.sendConfirm(slices.DeleteFunc(slices.Clone(witnesses), current), head, true)
 		n.replaceSlowestWitness(witnesses, head)
 	}
-	next, left := max(n.protocol.Resend, min(waited, n.protocol.Timeout/4)), n.timeUntilStall(witnesses, head)
+	left := n.timeUntilStall(witnesses, head)
 	if left > 0 {
 		next = min(next, left)
 	}

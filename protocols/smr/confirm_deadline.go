@@ -19,12 +19,22 @@ const congestionTimeoutFactor = 8
 // is called. CONFIRMs for earlier positions do not extend the deadline. Otherwise a Byzantine replica could confirm one
 // position per timeout and delay finality without bound.
 func (n *Notary) timeUntilStall(witnesses protocols.Group, head uint64) time.Duration {
-	i := slices.IndexFunc(n.tentativeRequests, func(t tentativeRequest) bool { return t.index%n.opt.Block == 0 })
-	if i < 0 { // only a backup client is waiting for finality; no tentative block is complete
+	oldest, start := n.oldestTentativeBlock()
+	if oldest == nil { // only a backup client is waiting for finality
 		return n.protocol.Timeout
 	}
-	oldest := &n.tentativeRequests[i]
-	return n.timeLeft(max(oldest.executedAt, n.confirms.waitStart), n.countUnconfirmed(witnesses, head, oldest.index))
+	return n.timeLeft(start, n.countUnconfirmed(witnesses, head, oldest.index))
+}
+
+// oldestTentativeBlock returns the last request of the oldest complete block that is not final, and the start of its
+// wait. It returns nil if no tentative block is complete.
+func (n *Notary) oldestTentativeBlock() (last *tentativeRequest, start protocols.Time) {
+	i := slices.IndexFunc(n.tentativeRequests, func(t tentativeRequest) bool { return t.index%n.opt.Block == 0 })
+	if i < 0 {
+		return nil, 0
+	}
+	last = &n.tentativeRequests[i]
+	return last, max(last.executedAt, n.confirms.waitStart)
 }
 
 // certificateOverdue reports whether a block for readers has waited too long for its certificate in this term. Blocks up
@@ -34,8 +44,7 @@ func (n *Notary) certificateOverdue() bool {
 	first := max(n.stableIndex, n.replayedIndex) + 1
 	for k := n.blocks.firstEndingFrom(first); k != nil; k = n.blocks.firstEndingFrom(k.endPosition + 1) {
 		if n.certs.lacks(k.endPosition) {
-			signedAt := k.voteDeadline.Add(-voteTimeout)
-			return n.timeLeft(max(signedAt, n.confirms.termStart), 0) <= 0
+			return n.timeLeft(max(k.signedAt().Add(n.distributorWait()), n.confirms.termStart), 0) <= 0
 		}
 	}
 	return false

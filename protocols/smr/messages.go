@@ -22,6 +22,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/consensus/certroute"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/internal/consensus/vouch"
 	"github.com/edgebft/edgebft/protocols"
@@ -166,7 +167,7 @@ func NotaryMessageTypes() []protocols.MessageType {
 			shared = append(shared, t)
 		}
 	}
-	return append(shared,
+	return append(slices.Concat(shared, voteRoutingTypes(), certroute.ConfirmTypes()),
 		protocols.MessageType{
 			Tag: tagConfirm, Name: "CONFIRM", Class: protocols.ClassOrder, Seal: protocols.SealMAC, Since: 2,
 			New: func() protocols.WireMessage { return new(Confirm) },
@@ -238,7 +239,7 @@ func MessageTypes() []protocols.MessageType {
 			New: func() protocols.WireMessage { return new(BatchesRecord) },
 		},
 		probe.OfferType(),
-	}, probe.MessageTypes(), vouch.MessageTypes())
+	}, probe.MessageTypes(), vouch.MessageTypes(), voteRoutingTypes())
 }
 
 // StateRecordTypes returns the types of the log records that can hold the initial state of an epoch; see Changes.

@@ -4,6 +4,7 @@ package smr
 
 import (
 	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/consensus/certroute"
 	"github.com/edgebft/edgebft/internal/consensus/vouch"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -25,6 +26,7 @@ type notary struct {
 	lastSnapshotAt protocols.Time // when a snapshot was last taken on request
 
 	certs                 certifier
+	routing               voteRouting
 	blocks                blockLog
 	coalescedBlock        coalescedBlock
 	noOps                 noOpRun
@@ -59,8 +61,13 @@ func newNotary(cfg *protocols.Config, opt ReplicaOptions) notary {
 	certs.retainedSpan = blocks.maxSpan()
 	return notary{
 		cfg: cfg, opt: opt, lastSnapshotAt: longAgo, certs: certs, blockStreams: make([]blockStream, len(cfg.Readers)),
-		blocks: blocks,
+		blocks: blocks, routing: newVoteRouting(cfg, opt.Block),
 	}
+}
+
+// isPeer reports whether a node is another replica.
+func (x *notary) isPeer(id protocols.NodeID) bool {
+	return id.IsReplica() && int(id) < x.cfg.N && id != x.env.Self()
 }
 
 // finalizedRequestCount returns the number of executed requests that cannot be rolled back.
@@ -84,6 +91,10 @@ func (x *notary) receive(from protocols.NodeID, m protocols.Message, v protocols
 		return !from.IsReplica()
 	case *Certify:
 		x.onCertify(from, m, v.OK(0))
+	case *certroute.Certificate:
+		x.onCertificate(from, m, v.All())
+	case *certroute.WantVotes:
+		x.onWantVotes(from, m)
 	case *FetchBlock:
 		x.onFetchBlock(from, m)
 	default:

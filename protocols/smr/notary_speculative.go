@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/consensus/certroute"
 	"github.com/edgebft/edgebft/internal/consensus/vouch"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -15,10 +16,12 @@ import (
 // Notary records each block when it is executed, and signs it when it is final.
 //
 // Memory: one entry for each request that the executor can roll back, and maxPendingConfirms CONFIRMs for each replica.
+// A forwarder holds certroute.MaxQueuedConfirms more.
 type Notary struct {
 	notary
 	protocol    Speculation
 	confirms    confirmations
+	forwarding  confirmForwarding
 	stableIndex uint64 // the number of requests in the last released or restored state
 	replaying   bool   // true until the first Flush
 	// replayedIndex is the number of requests that were executed at the end of the replay, and not rolled back since.
@@ -42,6 +45,10 @@ func NotaryOptions() []protocols.Option {
 			Name: "certificates", Kind: protocols.OptionInt, Default: CertificatesKept, Min: CertificatesKept,
 			Max: 16384, Doc: "certificates, and blocks for readers, that a replica retains",
 		},
+		{
+			Name: certroute.ForwarderOption, Kind: protocols.OptionInt, Max: protocols.MaxReplicas,
+			Doc: "minimum number of witnesses whose CONFIRMs go through a forwarder, 0 for never; derived from the topology",
+		},
 	}
 }
 
@@ -63,6 +70,7 @@ func NewNotary(env protocols.Env, cfg *protocols.Config, changes *Changes, recor
 		Certificates: cfg.Options.Int("certificates"),
 	}
 	n := &Notary{notary: newNotary(cfg, opt), protocol: s, replaying: true}
+	n.forwarding = newConfirmForwarding(cfg, opt.Block)
 	n.env, n.reconfig, n.speculative, n.certs.finalityLag = env, changes, true, maxFinalityLag/max(opt.Block, 1)
 	n.transfer, n.budget = Transfer{env: env}, budget.New(env, cfg.N, opt.TransferTimeout)
 	n.exec = NewExecutor(env, cfg.NewApplication, 1, true, StateBlock(opt.Block, true))
@@ -239,15 +247,21 @@ func (n *Notary) EndEpoch() {
 // Receive handles CONFIRM and the messages for certificates, block readers and backup clients. It reports whether m was
 // one of them.
 func (n *Notary) Receive(from protocols.NodeID, m protocols.Message, v protocols.Verdicts) bool {
-	if c, ok := m.(*Confirm); ok {
-		n.onConfirm(from, c)
-		return true
+	switch m := m.(type) {
+	case *Confirm:
+		n.onConfirm(from, m)
+	case *certroute.ConfirmVector:
+		if v.OK(0) && n.isPeer(from) {
+			n.queueConfirm(from, m)
+		}
+	case *certroute.ForwardedConfirms:
+		n.onForwardedConfirms(from, m, v)
+	case *vouch.Challenge:
+		n.onChallenge(from, m)
+	default:
+		return n.receive(from, m, v)
 	}
-	if c, ok := m.(*vouch.Challenge); ok {
-		n.onChallenge(from, c)
-		return true
-	}
-	return n.receive(from, m, v)
+	return true
 }
 
 // Close releases the snapshots that are retained for block readers and backup clients.

@@ -175,6 +175,7 @@ func (x *Replica) endEpochInBatch(d *deliveredBatch, next int) {
 // endEpoch passes the current state to Changes.Ended, with the blocks that readers may still need.
 func (x *notary) endEpoch() {
 	x.epochEnded = true
+	x.completeCertificates()
 	last, migrated := *x.exec, false
 	if x.reconfig.Migrate != nil {
 		if app := x.reconfig.Migrate(last.app, last.stateEpochRecord); app != nil {

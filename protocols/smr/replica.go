@@ -241,6 +241,8 @@ func (x *Replica) Timeout(t protocols.Timer) {
 		x.transfer.OnTimeout()
 	case t.Path == x.env.Path() && t.Kind == timerRelay:
 		x.onRelayTimeout()
+	case t.Path == x.env.Path() && t.Kind == timerWantVotes:
+		x.onWantVotesTimer()
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 // Names of the attacks.
 const (
 	Censor      = "censor-clients"
+	Misroute    = "misroute"
 	Omit        = "omit-layer"
 	SlowDown    = "slow-down"
 	TimedClient = "timed-client"
@@ -27,7 +28,9 @@ const (
 // name.
 func Attacks(e *protocols.Entry) []protocols.Attack {
 	own := slices.Concat(e.Attacks, e.ClientAttacks)
-	all := []protocols.Attack{censorAttack(), omitAttack(), slowDownAttack(), timedClientAttack(), trickleAttack()}
+	all := []protocols.Attack{
+		censorAttack(), misrouteAttack(), omitAttack(), slowDownAttack(), timedClientAttack(), trickleAttack(),
+	}
 	return slices.DeleteFunc(all, func(a protocols.Attack) bool {
 		return slices.ContainsFunc(own, func(o protocols.Attack) bool { return o.Name == a.Name })
 	})

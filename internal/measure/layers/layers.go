@@ -28,7 +28,7 @@ var tagRanges = []struct {
 	layer       string
 }{
 	{0x0104, 0x0106, Certificates}, // CERTIFY, FETCH-BLOCK, BLOCK
-	{0x0109, 0x010f, Certificates}, // CONFIRM
+	{0x0109, 0x010f, Certificates}, // CONFIRM and package certroute
 	{0x0110, 0x0117, Other},        // package probe
 	{0x0118, 0x0119, Certificates}, // package vouch
 	{0x0700, 0x080f, Other},        // gossip and agents

@@ -1,0 +1,252 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package smr
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/consensus/certroute"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// This file routes CERTIFY to a block's collectors. Package certroute describes the exchange.
+
+const timerWantVotes uint32 = 0x530a
+
+// voteRouting is the state of that exchange.
+type voteRouting struct {
+	// enabled is false if this replica sends every vote to all replicas.
+	enabled bool
+	leases  certroute.Leases
+	// distributors holds the replicas that take turns as distributor.
+	distributors protocols.Group
+	// renewAt is when this replica's own lease is due for renewal.
+	renewAt protocols.Time
+	// checkedUpTo is the end of the last block that onWantVotesTimer has examined.
+	checkedUpTo uint64
+	timerSet    bool
+	// askForReadersAt is the earliest time at which a reader's request may cause another WANT-VOTES.
+	askForReadersAt protocols.Time
+}
+
+func newVoteRouting(cfg *protocols.Config, blockSize uint64) voteRouting {
+	return voteRouting{
+		enabled: certroute.Supported(cfg) && blockSize > 0 && len(cfg.Readers) > 0, leases: make(certroute.Leases, cfg.N),
+		distributors: cfg.Replicas,
+	}
+}
+
+func (x *notary) resendInterval() time.Duration { return x.opt.TransferTimeout / 2 }
+
+// distributorWait returns the time by which a faulty distributor can delay this replica's certificates, without the
+// round trip of WANT-VOTES.
+func (x *notary) distributorWait() time.Duration {
+	if !x.routing.enabled {
+		return 0
+	}
+	return certroute.DistributorResends * x.resendInterval()
+}
+
+func (x *notary) distributorOf(blockEnd uint64) protocols.NodeID {
+	return certroute.Distributor(blockEnd/x.opt.Block, x.routing.distributors)
+}
+
+func (x *notary) servesReaders() bool { return slices.ContainsFunc(x.blockStreams, blockStream.isOpen) }
+
+// sendVote sends a new vote to the block's collectors. All replicas receive the votes for an epoch's last blocks,
+// because the epoch may be closed before a distributor or a WANT-VOTES could react.
+func (x *notary) sendVote(m *Certify) {
+	r := &x.routing
+	if !r.enabled || x.exec.Ended() {
+		x.env.Multicast(x.cfg.Replicas, m)
+		return
+	}
+	x.env.Multicast(r.leases.Collectors(x.distributorOf(m.Applied), x.env.Now()), m)
+	x.renewLease()
+	r.checkedUpTo = min(r.checkedUpTo, m.Applied-1) // a state transfer may have repaired this block
+	x.setWantVotesTimer(x.certificateWait())
+}
+
+// certificateWait returns how long a signed block waits for its certificate before this replica asks for the votes.
+func (x *notary) certificateWait() time.Duration {
+	if x.servesReaders() {
+		return x.resendInterval()
+	}
+	return x.distributorWait()
+}
+
+func (x *notary) setWantVotesTimer(after time.Duration) {
+	if !x.routing.timerSet {
+		x.routing.timerSet = true
+		x.env.SetTimer(after, timerWantVotes, 0)
+	}
+}
+
+// onWantVotesTimer asks, once, for the votes of each block whose certificate is overdue.
+func (x *notary) onWantVotesTimer() {
+	r, wait := &x.routing, x.certificateWait()
+	r.timerSet = false
+	var overdue []uint64
+	for _, k := range x.blocks.endingAfter(r.checkedUpTo) {
+		if k.voteDeadline != 0 && x.certs.lacks(k.endPosition) {
+			if left := wait - x.env.Now().Sub(k.signedAt()); left > 0 {
+				x.setWantVotesTimer(max(left, x.resendInterval()/2)) // the minimum lets one message cover many blocks
+				break
+			}
+			overdue = append(overdue, k.endPosition)
+		}
+		r.checkedUpTo = k.endPosition
+	}
+	for blocks := range slices.Chunk(overdue, certroute.MaxWantedBlocks) {
+		x.wantVotes(blocks)
+	}
+}
+
+// wantVotes sends WANT-VOTES for the given blocks. It includes a lease if this replica serves readers.
+func (x *notary) wantVotes(blocks []uint64) {
+	m := &certroute.WantVotes{Lease: x.servesReaders(), Blocks: blocks}
+	if m.Lease {
+		x.routing.renewAt = x.env.Now().Add(certroute.RenewalInterval)
+	}
+	x.env.Multicast(x.cfg.Replicas, m)
+}
+
+func (x *notary) renewLease() {
+	if x.env.Now() >= x.routing.renewAt && x.servesReaders() {
+		x.wantVotes(nil)
+	}
+}
+
+// wantVotesForReader is called when a reader has requested the blocks after a position. It asks for the votes that
+// those blocks lack, so that a lost WANT-VOTES is repeated for as long as a reader needs the answer. With a new lease,
+// it also asks for the blocks whose votes have just gone to other collectors.
+func (x *notary) wantVotesForReader(after uint64) {
+	r, now := &x.routing, x.env.Now()
+	leaseDue := now >= r.renewAt && x.servesReaders()
+	if !r.enabled || !leaseDue && now < r.askForReadersAt {
+		return
+	}
+	minAge := x.distributorWait()
+	if leaseDue {
+		minAge = 0
+	}
+	wanted := x.uncertifiedBlocks(after, minAge)
+	if leaseDue || len(wanted) > 0 {
+		r.askForReadersAt = now.Add(x.distributorWait())
+		x.wantVotes(wanted)
+	}
+}
+
+// uncertifiedBlocks returns the ends of the first blocks after a position that lack a certificate, although this
+// incarnation signed them at least minAge ago.
+func (x *notary) uncertifiedBlocks(after uint64, minAge time.Duration) (ends []uint64) {
+	for _, k := range x.blocks.endingAfter(after) {
+		if k.voteDeadline == 0 {
+			continue
+		}
+		if x.env.Now().Sub(k.signedAt()) < minAge || len(ends) == certroute.MaxWantedBlocks {
+			break
+		}
+		if x.certs.lacks(k.endPosition) {
+			ends = append(ends, k.endPosition)
+		}
+	}
+	return ends
+}
+
+// completeCertificates is called at the end of an epoch. It exchanges the votes for the blocks that still wait for
+// their distributor with all replicas, because too few members of the next epoch may have executed those blocks.
+func (x *notary) completeCertificates() {
+	if !x.routing.enabled {
+		return
+	}
+	wanted := x.uncertifiedBlocks(x.routing.checkedUpTo, 0)
+	for _, end := range wanted {
+		x.env.Multicast(x.cfg.Replicas, x.signedVote(end))
+	}
+	if len(wanted) > 0 {
+		x.wantVotes(wanted)
+	}
+}
+
+// onWantVotes handles WANT-VOTES. A replica answers even if it has the certificate.
+func (x *notary) onWantVotes(from protocols.NodeID, m *certroute.WantVotes) {
+	if !x.isPeer(from) {
+		return
+	}
+	if m.Lease {
+		x.routing.leases.Grant(from, x.env.Now())
+	}
+	for _, end := range m.Blocks {
+		if vote := x.signedVote(end); vote != nil && !x.budget.Send(from, vote, end, 0) {
+			return
+		}
+	}
+}
+
+// signedVote returns this replica's CERTIFY for the retained block that ends at a position, or nil. A block from the
+// log may not have been signed by this incarnation yet.
+func (x *notary) signedVote(end uint64) *Certify {
+	k := x.blocks.firstEndingFrom(end)
+	if k == nil || k.endPosition != end {
+		return nil
+	}
+	if k.ownVote != nil && k.ownVote.Signature != nil {
+		return k.ownVote
+	}
+	if k.ownVote != nil {
+		unsigned := *k.ownVote
+		k.ownVote = &unsigned
+	} else if c := x.certs.certificateAt(end); c != nil {
+		k.ownVote = &Certify{Applied: end, Block: c.Block, Root: c.Root, State: c.State}
+	} else {
+		return nil
+	}
+	x.signVote(k.ownVote)
+	return k.ownVote
+}
+
+// distribute broadcasts a new certificate if this replica is the block's distributor.
+func (x *notary) distribute(c *Certificate) {
+	if !x.routing.enabled || x.distributorOf(c.Applied) != x.env.Self() {
+		return
+	}
+	m := &certroute.Certificate{Epoch: c.Epoch, Applied: c.Applied, Block: c.Block, Root: c.Root, State: c.State}
+	for i, signer := range c.Signers {
+		m.Votes = append(m.Votes, certroute.Vote{Signer: signer, Signature: c.Signatures[i]})
+	}
+	x.env.Multicast(x.routing.leases.Receivers(x.env.Now(), x.distributorWait()), m)
+}
+
+// onCertificate handles CERTIFICATE. The votes count together, even if a signer has sent this replica another vote.
+//
+// The replicas also sign states for backups, with a zero block digest. A Byzantine backup client could pass those votes
+// to a distributor, and they would take the place of the block's certificate.
+func (x *notary) onCertificate(from protocols.NodeID, m *certroute.Certificate, authentic bool) {
+	if !authentic || !x.isPeer(from) || len(m.Votes) != x.certs.quorum || m.Block.IsZero() {
+		return
+	}
+	votes := make([]certifyVote, len(m.Votes))
+	for i, v := range m.Votes {
+		if !v.Signer.IsReplica() || int(v.Signer) >= x.cfg.N || i > 0 && v.Signer <= votes[i-1].signer {
+			return
+		}
+		votes[i] = certifyVote{v.Signer, v.Signature}
+	}
+	if x.certs.accepts(m.Applied, x.finalizedRequestCount()) {
+		content := Certify{Epoch: m.Epoch, Applied: m.Applied, Block: m.Block, Root: m.Root, State: m.State}
+		x.onCertified(x.certs.certify(&content, votes))
+		x.pushBlocksToAll()
+	}
+}
+
+// voteRoutingTypes returns the message table entries of WANT-VOTES and CERTIFICATE.
+func voteRoutingTypes() []protocols.MessageType {
+	return certroute.VoteTypes(func(h protocols.Hasher, path string, m *certroute.Certificate) protocols.Part {
+		return protocols.Part{
+			Kind: protocols.PartSignature, Path: path, Type: TagCertify, Outside: true,
+			Digest: certificateDigest(h, m.Epoch, m.Applied, m.Block, m.Root, m.State),
+		}
+	})
+}
