@@ -43,9 +43,9 @@ func (x *Replica) detectCrash(probed protocols.RequestKey, waited time.Duration)
 	}
 }
 
-// probedRequestsAreOver reports whether all probing clients have since sent their next request. A peer is then silent
-// for another reason, such as a pong that is queued behind the bundles of a portal on the same machine. A client whose
-// next request stalls too starts another detection.
+// probedRequestsAreOver reports whether all probing clients have since sent their next request. The probed requests
+// have then committed, so a silent peer need not have crashed: its pong may be queued behind the bundles of a portal on
+// the same machine. A client whose next request stalls too starts another detection.
 func (x *Replica) probedRequestsAreOver() bool {
 	isCurrent := func(k protocols.RequestKey) bool { return x.current.lastExecuted[k.Client].timestamp <= k.Timestamp }
 	return len(x.detector.probes) < maxTrackedClients && !slices.ContainsFunc(x.detector.probes, isCurrent)

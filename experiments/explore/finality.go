@@ -37,7 +37,7 @@ type finalityChecker struct {
 	recovered      map[protocols.NodeID]bool
 	slotByIndex    map[replicaAtIndex]uint64
 	confirms       map[confirmLink]*heightTimeline
-	macOrigins     map[string]confirmOrigin
+	macOrigins     map[vectorMAC]macOrigin
 	finalizedSlots []finalizedSlot
 	// executions holds the replicas that have executed each request. acknowledged holds the first acknowledged request
 	// for each view and set of witnesses.
@@ -101,7 +101,7 @@ func newFinalityChecker(n, t int, byzantine func(protocols.NodeID) bool) *finali
 		slotByIndex: map[replicaAtIndex]uint64{}, confirms: map[confirmLink]*heightTimeline{}, silentDepartures: map[replicaInView]viewDeparture{},
 		startedViews: map[string]uint64{}, viewsAtRestart: map[protocols.NodeID]map[string]uint64{},
 		executions: map[protocols.RequestKey]execution{}, checkpointViews: map[string]uint64{},
-		macOrigins: map[string]confirmOrigin{},
+		macOrigins: map[vectorMAC]macOrigin{},
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/edgebft/edgebft/internal/consensus/certroute"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
 // confirmOrigin is the CONFIRM for which a witness made a MAC.
@@ -16,12 +17,22 @@ type confirmOrigin struct {
 	term, position uint64
 }
 
+// vectorMAC identifies an entry of a CONFIRM-VECTOR.
+type vectorMAC struct{ path, mac string }
+
+// macOrigin describes such an entry. receiver is its index, which is the receiver's id in the first epoch.
+type macOrigin struct {
+	confirmOrigin
+	receiver protocols.NodeID
+}
+
 // onConfirmVector counts a CONFIRM at the forwarder, and records the origin of its MACs.
 func (o *finalityChecker) onConfirmVector(t netsim.Transit, m *certroute.ConfirmVector) {
 	o.countConfirm(t, confirmOrigin{t.From, m.Term, m.Position})
-	for mac := range slices.Chunk(m.MACs, protocols.MACSize) {
-		if _, copied := o.macOrigins[string(mac)]; !copied {
-			o.macOrigins[string(mac)] = confirmOrigin{t.From, m.Term, m.Position}
+	for i, mac := range slices.Collect(slices.Chunk(m.MACs, protocols.MACSize)) {
+		key := vectorMAC{t.Path, string(mac)}
+		if _, copied := o.macOrigins[key]; !copied {
+			o.macOrigins[key] = macOrigin{confirmOrigin{t.From, m.Term, m.Position}, protocols.NodeID(i)}
 		}
 	}
 }
@@ -31,8 +42,9 @@ func (o *finalityChecker) onConfirmVector(t netsim.Transit, m *certroute.Confirm
 func (o *finalityChecker) onForwardedConfirms(t netsim.Transit, m *certroute.ForwardedConfirms) {
 	for _, g := range m.Groups {
 		for mac := range slices.Chunk(g.MACs, protocols.MACSize) {
-			if origin, ok := o.macOrigins[string(mac)]; ok {
-				o.countConfirm(t, origin)
+			origin, ok := o.macOrigins[vectorMAC{t.Path, string(mac)}]
+			if ok && (origin.receiver == t.To || epoch.OfPath(t.Path) > 0) {
+				o.countConfirm(t, origin.confirmOrigin)
 				continue
 			}
 			for _, id := range protocols.Replicas(o.n) {

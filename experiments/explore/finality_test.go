@@ -3,12 +3,15 @@
 package explore
 
 import (
+	"bytes"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/certroute"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -140,5 +143,28 @@ func TestFinalityTracksRequestsAcrossDiskLoss(t *testing.T) {
 			}
 			require.Equal(t, c.ok, len(o.Finish(60*second)) == 0, "%s: %s", tracked, name)
 		}
+	}
+}
+
+// Replica 4 finalizes slot 2 with t=2, after the Byzantine forwarder 2 has passed on a MAC that may be replica 0's.
+func TestFinalityCountsAForwardedMACOnlyForItsOrigin(t *testing.T) {
+	vector := &certroute.ConfirmVector{Position: 2}
+	for receiver := range byte(5) {
+		vector.MACs = append(vector.MACs, bytes.Repeat([]byte{receiver}, protocols.MACSize)...)
+	}
+	for name, tt := range map[string]struct {
+		confirmed uint64
+		mac       byte
+	}{"valid": {2, 4}, "an earlier slot": {1, 4}, "another receiver": {2, 3}, "invented": {2, 9}} {
+		o := newFinalityChecker(5, 2, func(id protocols.NodeID) bool { return id == 2 })
+		o.Observe(1, 4, &protocols.Event{Kind: protocols.EventProtocol, Note: commitNote, Seq: 2, Index: 7})
+		vector.Position = tt.confirmed
+		o.onStep(netsim.Transit{At: 2, From: 0, To: 2, Message: vector})
+		macs := slices.Concat(bytes.Repeat([]byte{tt.mac}, protocols.MACSize), bytes.Repeat([]byte{7}, protocols.MACSize))
+		o.onStep(netsim.Transit{At: 3, From: 2, To: 4, Message: &certroute.ForwardedConfirms{
+			Groups: []certroute.ConfirmGroup{{Position: 2, Witnesses: []protocols.NodeID{0, 2}, MACs: macs}},
+		}})
+		o.Observe(3, 4, &protocols.Event{Kind: protocols.EventFinal, Index: 7})
+		require.Equal(t, name == "valid", len(o.Finish(protocols.Time(time.Minute))) == 0, name)
 	}
 }

@@ -51,6 +51,7 @@ type serviceChecker struct {
 	maxLag          time.Duration
 	followers       []followerRecord
 	servableHeights []heightTimeline // the blocks that each replica could serve
+	finalHeights    []heightTimeline // the blocks that each replica has certified and finalized
 	violation       *protocols.Violation
 }
 
@@ -79,7 +80,7 @@ func newServiceChecker(x *simulation) *serviceChecker {
 	}
 	v := &serviceChecker{
 		x: x, termLength: relay.TermRounds * s.Gossip.Round.Std(), disturbedAt: protocols.Time(CalmAt(s)),
-		servableHeights: make([]heightTimeline, s.Machines()),
+		servableHeights: make([]heightTimeline, s.Machines()), finalHeights: make([]heightTimeline, s.Machines()),
 	}
 	relays := protocols.Group(scenario.Members(0, s.Gossip.Nodes).IDs())
 	connected := slices.DeleteFunc(slices.Clone(relays), x.Lies)
@@ -142,8 +143,12 @@ func (v *serviceChecker) sample(now protocols.Time) {
 		servable := min(x.certifiedHeights.heightByReplica[i], x.progress.executedIndex[i])
 		if x.s.Checks.Timely && x.Entry.FaultModel == protocols.CrossFault && len(x.s.Byzantine()) > 0 {
 			// Count only final blocks. If a Byzantine replica withholds its CONFIRM, even a certified block stays tentative
-			// at this replica until the view ends. An earlier block may also lack the votes of the other replicas.
-			servable = min(servable, x.certifiedHeights.finalIndexes[i], x.certifiedHeights.certifiableHeight(x.s.F))
+			// at this replica until the view ends.
+			servable = min(servable, x.certifiedHeights.finalIndexes[i])
+			// An earlier block may also lack the vote of another replica, for as long as that replica's CONFIRM is withheld.
+			v.finalHeights[i].add(now, servable)
+			overdue := v.finalHeights[i].heightAt(now.Add(-x.s.Options.Resolved.Duration("client_timeout_max")))
+			servable = max(min(servable, x.certifiedHeights.certifiableHeight(x.s.F)), overdue)
 		}
 		v.servableHeights[i].add(now, servable)
 		if x.Faulty(id) || x.progress.isNonMember[i] {
@@ -182,10 +187,12 @@ func (v *serviceChecker) checkBlocks(f *followerRecord, now, steady protocols.Ti
 	orphaned := trail.Record().Epoch >= 2 && f.height < trail.Begun()
 	// Followers cross a change of the block length by a state transfer.
 	resized := v.blockLength(trail.At(trail.Begun())) != v.blockLength(trail.Record())
-	// A follower's peers cross at different heights, so they may also lack the first block after its new state.
-	mayTransfer := orphaned || resized && f.height <= trail.Begun() || f.crossedAt > 0 && f.height == f.crossedAt
+	crosses := orphaned || resized && f.height <= trail.Begun()
+	// Its peers then fetch states too, and those that fetch a later state lack the follower's next block. That excuses
+	// one more transfer.
+	mayTransfer := crosses || f.crossedAt > 0 && f.height == f.crossedAt
 	f.height = s.Applied
-	if s.Transfers > f.stateTransferCount && mayTransfer {
+	if s.Transfers > f.stateTransferCount && crosses {
 		f.crossedAt = s.Applied
 	}
 	if s.Transfers > f.stateTransferCount && (f.recovered || f.isFaultFreeRelay) && !mayTransfer {

@@ -16,8 +16,8 @@ const (
 	// maxGrownWindow is the number of requests up to which renewals widen a window. A stream carries at most one window
 	// per round trip.
 	maxGrownWindow = 4096
-	// voteTimeout is how long a block without a certificate holds back later blocks, in addition to
-	// notary.distributorWait. The certificate may never form.
+	// voteTimeout is how long a block without a certificate holds back later blocks, unless
+	// notary.awaitsAnswers requires more. The certificate may never form.
 	voteTimeout = 4 * time.Second
 )
 
@@ -93,7 +93,7 @@ func (x *notary) pushBlocksToAll() {
 func (x *notary) awaitsVotes(after, certified uint64) bool {
 	k := x.blocks.firstEndingFrom(after + 1)
 	return k != nil && k.endPosition < certified && k.endPosition-uint64(len(k.requests)) <= after &&
-		x.certs.lacks(k.endPosition) && k.voteDeadline != 0 && x.env.Now() < k.voteDeadline.Add(x.distributorWait())
+		x.certs.lacks(k.endPosition) && (x.env.Now() < k.voteDeadline || x.awaitsAnswers(k))
 }
 
 // expectVotes records when this replica signed the block that ends at a position.

@@ -32,10 +32,13 @@ type blockLog struct {
 type keptBlock struct {
 	endPosition uint64 // position of the block's last request in the history
 	requests    []protocols.Request
-	ownVote     *Certify // this replica's CERTIFY; nil if the block was restored with a certificate, until renewVote
+	ownVote     *Certify // this replica's CERTIFY; nil if the block was restored with a certificate, until signedVote
+	voteRenewed bool     // by renewVote
 	// voteDeadline is voteTimeout after this incarnation signed the block, or 0.
 	voteDeadline protocols.Time
-	bundleOffset int64 // blockLog.bundleBytes before this block
+	// answerDeadline is when streams stop waiting for the answers to the first WANT-VOTES for a reader, or 0.
+	answerDeadline protocols.Time
+	bundleOffset   int64 // blockLog.bundleBytes before this block
 }
 
 func (k *keptBlock) signedAt() protocols.Time { return k.voteDeadline.Add(-voteTimeout) }
@@ -143,6 +146,7 @@ func (b *blockLog) maxSpan() uint64 {
 //
 // If withUnsigned is true, it also returns the complete blocks that still await votes, with an empty list of signers.
 // An epoch ends before the votes for its last blocks arrive, so the next epoch's members must sign those blocks.
+// A faulty distributor can also leave a block without a certificate at most replicas for a while.
 func (x *notary) blocksUpTo(index uint64, withUnsigned bool) (list []Block) {
 	add := func(c Certificate, requests []protocols.Request) {
 		for from := 0; from < len(requests); {

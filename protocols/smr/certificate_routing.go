@@ -14,7 +14,7 @@ import (
 
 const timerWantVotes uint32 = 0x530a
 
-// voteRouting is the state of that exchange.
+// voteRouting is a replica's state as a voter and as a collector.
 type voteRouting struct {
 	// enabled is false if this replica sends every vote to all replicas.
 	enabled bool
@@ -25,7 +25,8 @@ type voteRouting struct {
 	renewAt protocols.Time
 	// checkedUpTo is the end of the last block that onWantVotesTimer has examined.
 	checkedUpTo uint64
-	timerSet    bool
+	timer       protocols.TimerID // 0 if it is not set
+	timerDue    protocols.Time
 	// askForReadersAt is the earliest time at which a reader's request may cause another WANT-VOTES.
 	askForReadersAt protocols.Time
 }
@@ -76,17 +77,19 @@ func (x *notary) certificateWait() time.Duration {
 	return x.distributorWait()
 }
 
+// setWantVotesTimer makes the timer expire after the given time, or earlier.
 func (x *notary) setWantVotesTimer(after time.Duration) {
-	if !x.routing.timerSet {
-		x.routing.timerSet = true
-		x.env.SetTimer(after, timerWantVotes, 0)
+	r, due := &x.routing, x.env.Now().Add(after)
+	if r.timer == 0 || due < r.timerDue {
+		x.env.CancelTimer(r.timer)
+		r.timer, r.timerDue = x.env.SetTimer(after, timerWantVotes, 0), due
 	}
 }
 
 // onWantVotesTimer asks, once, for the votes of each block whose certificate is overdue.
 func (x *notary) onWantVotesTimer() {
 	r, wait := &x.routing, x.certificateWait()
-	r.timerSet = false
+	r.timer = 0
 	var overdue []uint64
 	for _, k := range x.blocks.endingAfter(r.checkedUpTo) {
 		if k.voteDeadline != 0 && x.certs.lacks(k.endPosition) {
@@ -132,20 +135,33 @@ func (x *notary) wantVotesForReader(after uint64) {
 		minAge = 0
 	}
 	wanted := x.uncertifiedBlocks(after, minAge)
-	if leaseDue || len(wanted) > 0 {
-		r.askForReadersAt = now.Add(x.distributorWait())
-		x.wantVotes(wanted)
+	if !leaseDue && len(wanted) == 0 {
+		return
 	}
+	wanted = wanted[:min(len(wanted), certroute.MaxWantedBlocks)]
+	for _, end := range wanted {
+		if k := x.blocks.firstEndingFrom(end); k.answerDeadline == 0 {
+			k.answerDeadline = now.Add(2 * x.resendInterval())
+		}
+	}
+	r.askForReadersAt = now.Add(x.distributorWait())
+	x.wantVotes(wanted)
 }
 
-// uncertifiedBlocks returns the ends of the first blocks after a position that lack a certificate, although this
+// awaitsAnswers reports whether this replica has yet to ask for a block's votes on behalf of a reader, or has just done
+// so. The votes may have gone to a faulty distributor, so the block does not count as lost before then.
+func (x *notary) awaitsAnswers(k *keptBlock) bool {
+	return x.routing.enabled && k.voteDeadline != 0 && (k.answerDeadline == 0 || x.env.Now() < k.answerDeadline)
+}
+
+// uncertifiedBlocks returns the ends of the blocks after a position that lack a certificate, although this
 // incarnation signed them at least minAge ago.
 func (x *notary) uncertifiedBlocks(after uint64, minAge time.Duration) (ends []uint64) {
 	for _, k := range x.blocks.endingAfter(after) {
 		if k.voteDeadline == 0 {
 			continue
 		}
-		if x.env.Now().Sub(k.signedAt()) < minAge || len(ends) == certroute.MaxWantedBlocks {
+		if x.env.Now().Sub(k.signedAt()) < minAge {
 			break
 		}
 		if x.certs.lacks(k.endPosition) {
@@ -155,18 +171,20 @@ func (x *notary) uncertifiedBlocks(after uint64, minAge time.Duration) (ends []u
 	return ends
 }
 
-// completeCertificates is called at the end of an epoch. It exchanges the votes for the blocks that still wait for
-// their distributor with all replicas, because too few members of the next epoch may have executed those blocks.
+// completeCertificates is called at the end of an epoch. It exchanges the votes for the blocks that still lack a
+// certificate with all replicas, because too few members of the next epoch may have executed those blocks.
 func (x *notary) completeCertificates() {
 	if !x.routing.enabled {
 		return
 	}
-	wanted := x.uncertifiedBlocks(x.routing.checkedUpTo, 0)
+	wanted := x.uncertifiedBlocks(0, 0)
 	for _, end := range wanted {
-		x.env.Multicast(x.cfg.Replicas, x.signedVote(end))
+		if vote := x.signedVote(end); vote != nil {
+			x.env.Multicast(x.cfg.Replicas, vote)
+		}
 	}
-	if len(wanted) > 0 {
-		x.wantVotes(wanted)
+	for blocks := range slices.Chunk(wanted, certroute.MaxWantedBlocks) {
+		x.wantVotes(blocks)
 	}
 }
 
@@ -207,7 +225,8 @@ func (x *notary) signedVote(end uint64) *Certify {
 	return k.ownVote
 }
 
-// distribute broadcasts a new certificate if this replica is the block's distributor.
+// distribute broadcasts a new certificate if this replica is the block's distributor, even if another replica has sent
+// it that certificate. A Byzantine replica could otherwise silence the distributor by being faster.
 func (x *notary) distribute(c *Certificate) {
 	if !x.routing.enabled || x.distributorOf(c.Applied) != x.env.Self() {
 		return
@@ -221,15 +240,15 @@ func (x *notary) distribute(c *Certificate) {
 
 // onCertificate handles CERTIFICATE. The votes count together, even if a signer has sent this replica another vote.
 //
-// The replicas also sign states for backups, with a zero block digest. A Byzantine backup client could pass those votes
-// to a distributor, and they would take the place of the block's certificate.
+// Votes with a zero block digest are rejected. The replicas sign those for backups, and a Byzantine backup client could
+// pass them to a distributor, to take the place of the block's certificate.
 func (x *notary) onCertificate(from protocols.NodeID, m *certroute.Certificate, authentic bool) {
 	if !authentic || !x.isPeer(from) || len(m.Votes) != x.certs.quorum || m.Block.IsZero() {
 		return
 	}
 	votes := make([]certifyVote, len(m.Votes))
 	for i, v := range m.Votes {
-		if !v.Signer.IsReplica() || int(v.Signer) >= x.cfg.N || i > 0 && v.Signer <= votes[i-1].signer {
+		if int(v.Signer) >= x.cfg.N { // admission has checked that the signers are distinct replicas
 			return
 		}
 		votes[i] = certifyVote{v.Signer, v.Signature}

@@ -91,6 +91,10 @@ func TestOnlyTheDistributorBroadcastsTheCertificate(t *testing.T) {
 		vote, _ := x.vote()
 		x.host.Deliver(x, 3, "", certifyBy(3, vote))
 		require.ElementsMatch(t, want, receiversOf[*certroute.Certificate](x.host))
+
+		x = newRoutingReplica(self)
+		x.host.Deliver(x, 3, "", certificateBy(vote, 0, 3))
+		require.ElementsMatch(t, want, receiversOf[*certroute.Certificate](x.host), "another replica was faster")
 	}
 }
 
@@ -141,10 +145,12 @@ func TestServingReplicaHoldsALeaseAndAsksSooner(t *testing.T) {
 	require.Empty(t, x.handle(readerID, &FetchBlock{}))
 	x.handle(0, certifyBy(0, pending))
 
+	x.vote()
+	require.Equal(t, []uint64{2}, x.wantedAfter(x.resendInterval()))
+
 	x.host.Advance(x, certroute.RenewalInterval)
 	x.vote()
 	require.Equal(t, []*certroute.WantVotes{{Lease: true}}, scripted.Sent[*certroute.WantVotes](x.host))
-	require.Equal(t, []uint64{2}, x.wantedAfter(x.resendInterval()))
 }
 
 func TestStreamWaitsForABlockWhoseDistributorIsFaulty(t *testing.T) {
@@ -152,10 +158,10 @@ func TestStreamWaitsForABlockWhoseDistributorIsFaulty(t *testing.T) {
 	x.vote()
 	later, _ := x.vote()
 	x.handle(0, certificateBy(later, 0, 3))
-	x.host.Advance(x, voteTimeout)
-	x.host.Deliver(x, readerID, "", &FetchBlock{})
-	require.Empty(t, scripted.Sent[*Block](x.host))
-	x.host.Advance(x, x.distributorWait())
+	x.host.Advance(x, time.Hour)
+	require.Equal(t, []protocols.WireMessage{&certroute.WantVotes{Lease: true, Blocks: []uint64{1}}},
+		x.handle(readerID, &FetchBlock{}))
+	x.host.Advance(x, 2*x.resendInterval())
 	x.host.Deliver(x, readerID, "", &FetchBlock{})
 	require.Len(t, scripted.Sent[*Block](x.host), 1)
 }
@@ -180,8 +186,32 @@ func TestWantVotesIsAnsweredWithinABudget(t *testing.T) {
 func TestEndOfAnEpochExchangesTheMissingVotesWithAllReplicas(t *testing.T) {
 	x := newRoutingReplica(1)
 	x.vote()
+	x.host.Advance(x, time.Hour) // the only WANT-VOTES is lost
 	x.host.Sends, x.reconfig = nil, &Changes{Ended: func(End) {}}
 	x.endEpoch()
 	require.Equal(t, protocols.Group{0, 2, 3}, receiversOf[*Certify](x.host))
 	require.Equal(t, []uint64{1}, wantedBlocks(x.host))
+}
+
+func TestSnapshotKeepsABlockThatWaitsForItsDistributor(t *testing.T) {
+	x := newRoutingReplica(1)
+	x.opt.SnapshotEvery = 1
+	vote, _ := x.vote()
+	later, _ := x.vote()
+	x.handle(0, certificateBy(later, 0, 3))
+	require.True(t, x.stabilize())
+	x.restart()
+	require.Equal(t, []protocols.WireMessage{&vote}, x.handle(3, &certroute.WantVotes{Blocks: []uint64{1}}))
+}
+
+func TestAnswerToOneReplicaDoesNotReplaceARenewedVote(t *testing.T) {
+	old := newRoutingReplica(1)
+	vote, _ := old.vote()
+	old.handle(2, certificateBy(vote, 0, 2))
+	x := newRoutingReplica(1)
+	x.restoreBlocks(old.blocksUpTo(1, true))
+	x.reconfig = &Changes{Epoch: 1, Applied: 1}
+	x.handle(3, &certroute.WantVotes{Blocks: []uint64{1}})
+	x.host.Deliver(x, 2, "", certifyBy(2, Certify{Epoch: 1, Applied: 1}))
+	require.Equal(t, protocols.Group{0, 2, 3}, receiversOf[*Certify](x.host))
 }

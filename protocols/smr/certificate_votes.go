@@ -325,16 +325,16 @@ func (x *notary) renewVote(applied uint64) {
 		return
 	}
 	c, k := x.certs.certificateAt(applied), x.blocks.firstEndingFrom(applied)
-	if c == nil || c.Epoch >= x.reconfig.Epoch || k == nil || k.endPosition != applied || k.ownVote != nil {
+	if c == nil || c.Epoch >= x.reconfig.Epoch || k == nil || k.endPosition != applied || k.voteRenewed {
 		return
 	}
+	k.voteRenewed = true
 	x.env.Multicast(x.cfg.Replicas, x.signedVote(applied))
 }
 
 func (x *notary) countCertify(signer protocols.NodeID, m *Certify) {
 	if c := x.certs.add(signer, m, x.finalizedRequestCount()); c != nil {
 		x.onCertified(c)
-		x.distribute(c)
 	}
 	x.pushBlocksToAll()
 }
@@ -342,6 +342,7 @@ func (x *notary) countCertify(signer protocols.NodeID, m *Certify) {
 func (x *notary) onCertified(c *Certificate) {
 	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: c.Applied, Digest: c.Root, Note: Certified})
 	x.passOnCertificate(c)
+	x.distribute(c)
 }
 
 // Certificate returns this replica's latest certificate, if it has one. The certificate may cover requests that the

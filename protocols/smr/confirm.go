@@ -48,7 +48,7 @@ type confirmations struct {
 	lastProgressAt    protocols.Time // when finality last advanced, or waitStart if that is later
 	waitStart         protocols.Time // when the current wait for finality began
 	congestedUntil    protocols.Time // the stall timeout is extended until this time
-	hasDistributors   bool // voteRouting.distributors suits this term
+	hasDistributors   bool           // voteRouting.distributors has been chosen for this term
 	awaitingFinality  bool
 	confirmTimerSet   bool
 	reconfirmTimerSet bool

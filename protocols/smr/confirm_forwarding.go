@@ -19,14 +19,14 @@ const (
 	directResends = 16 * forwarderResends
 )
 
-// confirmForwarding is the state of that exchange.
+// confirmForwarding is a replica's state as a user of the forwarder, and as the forwarder itself.
 type confirmForwarding struct {
 	minWitnesses int // 0 if all CONFIRMs are direct
 	queues       certroute.Forwarder
 	hasNewInput  bool
 	// forwardedIndex is the number of requests that the last forwarded round of the term has confirmed.
 	forwardedIndex uint64
-	// directUntil is the time until which this replica has asked all witnesses for direct CONFIRMs.
+	// directUntil is when this replica's last request for direct CONFIRMs expires.
 	directUntil protocols.Time
 }
 
@@ -46,8 +46,8 @@ func (n *Notary) forwarderOf(witnesses protocols.Group) protocols.NodeID {
 	return witnesses[len(witnesses)-1]
 }
 
-// broadcastConfirm confirms a position to all replicas. The forwarder always gets its copy, so replicas that use the
-// direct exchange cannot stall the others. A state for a backup is confirmed directly, because it need not end a block.
+// broadcastConfirm confirms a position to all replicas. A direct CONFIRM never replaces the message to the forwarder, on
+// which the other replicas depend. A state for a backup is confirmed directly too, because it need not end a block.
 func (n *Notary) broadcastConfirm(witnesses protocols.Group, position uint64) {
 	forwarder := n.forwarderOf(witnesses)
 	var direct protocols.Group
@@ -110,7 +110,7 @@ func (n *Notary) forwardConfirms() {
 // onForwardedConfirms handles FORWARDED-CONFIRMS. Each CONFIRM with a valid MAC counts like a direct one.
 func (n *Notary) onForwardedConfirms(from protocols.NodeID, m *certroute.ForwardedConfirms, v protocols.Verdicts) {
 	witnesses, _ := n.syncTerm()
-	if m.Term != n.confirms.term || from != n.forwarderOf(witnesses) {
+	if m.Term != n.confirms.term || from != n.forwarderOf(witnesses) || !m.WellFormed() {
 		return
 	}
 	part := 0

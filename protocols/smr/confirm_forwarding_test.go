@@ -66,6 +66,9 @@ func TestWitnessSendsOneConfirmToTheForwarder(t *testing.T) {
 func TestForwardedConfirmsCountOnlyWithValidMACs(t *testing.T) {
 	raised, renamed, otherTerm := forwardedTo(0, 1, 1, 2, 3), forwardedTo(0, 2, 1, 3), forwardedTo(0, 2, 1, 2, 3)
 	raised.Groups[0].Position, raised.Groups[0].History, otherTerm.Term = 2, digest(2), 1
+	malformed := &certroute.ForwardedConfirms{
+		Groups: []certroute.ConfirmGroup{{Position: 2, History: digest(2), Witnesses: []protocols.NodeID{1, 1, 2, 3}}},
+	}
 	g := &renamed.Groups[0]
 	g.Witnesses, g.MACs = append(g.Witnesses, 2), append(g.MACs, g.MACs[:protocols.MACSize]...)
 	for name, c := range map[string]struct {
@@ -76,6 +79,7 @@ func TestForwardedConfirmsCountOnlyWithValidMACs(t *testing.T) {
 		"one witness is missing":   {3, forwardedTo(0, 2, 1, 3)},
 		"MAC of another witness":   {3, renamed},
 		"MACs for another replica": {3, forwardedTo(1, 2, 2, 3)},
+		"witnesses without MACs":   {3, malformed},
 		"raised position":          {3, raised},
 		"other term":               {3, otherTerm},
 		"not the forwarder":        {2, forwardedTo(0, 2, 1, 2, 3)},

@@ -162,7 +162,7 @@ func (x *Replica) persistIfWritten() bool {
 // persistSnapshot makes a stable state durable and offers it to peers.
 func (x *Replica) persistSnapshot(c checkpoint) {
 	x.checkpoints.savedLogLength, x.checkpoints.savedSlot = c.logLength, c.slot
-	blocks := newestBlocks(x.blocksUpTo(c.executedCount, false))
+	blocks := newestBlocks(x.blocksUpTo(c.executedCount, x.routing.enabled))
 	x.env.Compact(stateRecordOf(c, blocks))
 	x.exec.compacted(c.executedCount)
 	x.offerSnapshot(c)

@@ -4,6 +4,7 @@ package certroute
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 	"time"
 
@@ -85,4 +86,26 @@ func TestForwarderQueuesABoundedNumberOfConfirms(t *testing.T) {
 	}
 	require.Len(t, f[0].queued, MaxQueuedConfirms)
 	require.EqualValues(t, 10*MaxQueuedConfirms, f.Confirmed(1, protocols.Group{0}))
+}
+
+func TestAdmissionChecksOnePartOfAMalformedMessage(t *testing.T) {
+	many := make([]protocols.NodeID, protocols.MaxReplicas)
+	macs := make([]byte, len(many)*protocols.MACSize)
+	vote := Vote{Signature: make([]byte, protocols.SignatureSize)}
+	table := protocols.NewMessageTable(ConfirmTypes(), VoteTypes(nil))
+	for name, c := range map[string]struct {
+		from protocols.NodeID
+		m    protocols.WireMessage
+	}{
+		"witnesses without MACs":      {1, &ForwardedConfirms{Groups: []ConfirmGroup{{Witnesses: many}}}},
+		"too many witnesses":          {1, &ForwardedConfirms{Groups: slices.Repeat([]ConfirmGroup{{Witnesses: many, MACs: macs}}, 2)}},
+		"empty groups":                {1, &ForwardedConfirms{Groups: make([]ConfirmGroup, 2)}},
+		"CONFIRMs from a client":      {protocols.FirstClient, &ForwardedConfirms{Groups: []ConfirmGroup{{Witnesses: many, MACs: macs}}}},
+		"a repeated signer":           {1, &Certificate{Votes: []Vote{vote, vote}}},
+		"a vote without a signature":  {1, &Certificate{Votes: []Vote{vote, {Signer: 1}}}},
+		"a certificate from a client": {protocols.FirstClient, &Certificate{Votes: []Vote{vote}}},
+	} {
+		parts := table.Lookup(c.m.Tag()).Parts(nil, nil, &protocols.Envelope{From: c.from}, c.m)
+		require.Equal(t, []protocols.Part{invalidPart}, parts, name)
+	}
 }

@@ -61,11 +61,11 @@ func (l Leases) Collectors(distributor protocols.NodeID, now protocols.Time) (co
 	return collectors
 }
 
-// Receivers returns the replicas to which a distributor sends a certificate. It omits the replicas that have held a
-// lease for the time settled. A newer lease may not have reached the voters before they voted.
-func (l Leases) Receivers(now protocols.Time, settled time.Duration) (receivers protocols.Group) {
+// Receivers returns the replicas to which a distributor sends a certificate. It omits the replicas whose lease is at
+// least minAge old. A newer lease may not have reached the voters before they voted.
+func (l Leases) Receivers(now protocols.Time, minAge time.Duration) (receivers protocols.Group) {
 	for i := range l {
-		if now >= l[i].end || now.Sub(l[i].start) < settled {
+		if now >= l[i].end || now.Sub(l[i].start) < minAge {
 			receivers = append(receivers, protocols.NodeID(i))
 		}
 	}

@@ -19,9 +19,13 @@
 //  4. A replica that lacks the certificate 4 R after its own vote asks all replicas for their votes (WANT-VOTES). A
 //     replica that serves readers asks after R. It asks again whenever a reader requests that block, at most once per 4 R.
 //
-// A faulty distributor thus delays its share of the certificates by at most 4.5 R and a round trip. It delays no reader,
-// because a lease holder collects the votes itself. A false lease adds n messages per block. Answers to WANT-VOTES are
-// paid from the asking replica's budget (package budget).
+// A faulty distributor thus delays its share of the certificates by at most 4.5 R and a round trip, and those blocks
+// cost an all-to-all exchange. It keeps its turns, even if it has crashed. A lease holder collects the votes itself, so
+// readers do not depend on the distributor. Voters lose the leases in a restart or a new epoch, which can delay a reader
+// once, by 1.5 R and a round trip.
+//
+// A false lease adds n messages per block. A Byzantine reader can make all replicas take leases, and so restore the
+// all-to-all exchange. Answers to WANT-VOTES are paid from the asking replica's budget (package budget).
 //
 // Votes go to all replicas at the end of an epoch, which may be closed before a WANT-VOTES is answered, and for the
 // blocks that a replica replays from its log.
@@ -38,8 +42,10 @@
 //     For the next 64 R, the witnesses send it their CONFIRMs directly as well.
 //
 // Witnesses keep sending to the forwarder meanwhile, so the replicas need not agree on the fallback. A silent forwarder
-// delays a block by at most 4 R and a round trip. A forwarder that stays just within that wait is never replaced, and
+// delays a block by at most 4 R and a round trip. A forwarder that stays just within both waits is never replaced, and
 // delays each block by at most the larger of M/4 and R, plus a round trip. That is less than the M for which any witness
 // can withhold its own CONFIRM. Missing CONFIRMs count as congestion only after M/2. If R is at most M/4, as it is by
 // default, the direct answers arrive earlier, so a forwarder cannot extend the stall timeout.
+//
+// The forwarder cannot check the other replicas' MACs, so any Byzantine witness can force the direct exchange too.
 package certroute

@@ -29,7 +29,8 @@ func (q *witnessQueue) highestPosition() uint64 {
 	return q.queued[len(q.queued)-1].Position
 }
 
-// Add queues a replica's CONFIRM. If the queue is full, the CONFIRM replaces the newest entry.
+// Add queues a replica's CONFIRM, which must have a MAC for each replica. If the queue is full, the CONFIRM
+// replaces the newest entry.
 func (f Forwarder) Add(from protocols.NodeID, m *ConfirmVector) {
 	q := &f[from]
 	if m.Term != q.term {

@@ -99,21 +99,45 @@ func ConfirmDigest(h protocols.Hasher, term, position uint64, history protocols.
 	return h.Digest(append(b, history[:]...))
 }
 
-// macAt returns entry i of a list of MACs, or nil if the list is too short.
-func macAt(macs []byte, i int) []byte {
-	if end := (i + 1) * protocols.MACSize; end <= len(macs) {
-		return macs[end-protocols.MACSize : end]
+func macAt(macs []byte, i int) []byte { return macs[i*protocols.MACSize : (i+1)*protocols.MACSize] }
+
+// WellFormed reports whether each witness has a MAC, and the number of witnesses is possible. Otherwise one byte of the
+// message could cause the verification of a part.
+func (m *ForwardedConfirms) WellFormed() bool {
+	witnesses := 0
+	for _, g := range m.Groups {
+		if len(g.Witnesses) == 0 || len(g.MACs) != len(g.Witnesses)*protocols.MACSize {
+			return false
+		}
+		witnesses += len(g.Witnesses)
 	}
-	return nil
+	return witnesses <= protocols.MaxReplicas
 }
 
-// Parts appends one part for each CONFIRM, in the order of the groups and of their witnesses.
-func (m *ForwardedConfirms) Parts(dst []protocols.Part, h protocols.Hasher, path string) []protocols.Part {
+// wellFormed reports whether the signers are distinct replicas in ascending order, so that admission verifies at most
+// one signature per member.
+func (m *Certificate) wellFormed() bool {
+	for i, v := range m.Votes {
+		if !v.Signer.IsReplica() || i > 0 && v.Signer <= m.Votes[i-1].Signer || len(v.Signature) != protocols.SignatureSize {
+			return false
+		}
+	}
+	return true
+}
+
+// invalidPart replaces the parts of a message that is malformed or does not come from a replica. It has no proof.
+var invalidPart = protocols.Part{Kind: protocols.PartSignature}
+
+// parts appends one part for each CONFIRM, in the order of the groups and of their witnesses.
+func (m *ForwardedConfirms) parts(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope) []protocols.Part {
+	if !e.From.IsReplica() || !m.WellFormed() {
+		return append(dst, invalidPart)
+	}
 	for _, g := range m.Groups {
 		d := ConfirmDigest(h, m.Term, g.Position, g.History)
 		for i, witness := range g.Witnesses {
 			dst = append(dst, protocols.Part{
-				Kind: protocols.PartMAC, Signer: witness, Path: path, Type: TagConfirmVector, Digest: d,
+				Kind: protocols.PartMAC, Signer: witness, Path: e.Path, Type: TagConfirmVector, Digest: d,
 				Proof: macAt(g.MACs, i), Size: 1,
 			})
 		}
@@ -134,6 +158,9 @@ func VoteTypes(signed func(h protocols.Hasher, path string, m *Certificate) prot
 			New: func() protocols.WireMessage { return new(Certificate) },
 			Parts: func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 				c := m.(*Certificate)
+				if !e.From.IsReplica() || !c.wellFormed() {
+					return append(dst, invalidPart)
+				}
 				p := signed(h, e.Path, c)
 				for _, v := range c.Votes {
 					p.Signer, p.Proof = v.Signer, v.Signature
@@ -168,7 +195,7 @@ func ConfirmTypes() []protocols.MessageType {
 			Since: Since,
 			New:   func() protocols.WireMessage { return new(ForwardedConfirms) },
 			Parts: func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
-				return m.(*ForwardedConfirms).Parts(dst, h, e.Path)
+				return m.(*ForwardedConfirms).parts(dst, h, e)
 			},
 			Round: func(m protocols.WireMessage) protocols.Round {
 				return protocols.Round{View: m.(*ForwardedConfirms).Term}
