@@ -88,7 +88,8 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	r, raises := c.Record(), o.Rules != 0 && o.Rules > c.Rules()
 	certificates, switching := c.MissingCertificates(), missingSwitchingSetting(c)
-	settings := slices.Concat(certificates, switching, cluster.MissingForwarder(c.Cluster, catalog))
+	forwarder := cluster.MissingForwarder(c.Cluster, catalog)
+	settings := slices.Concat(certificates, switching, forwarder)
 	if r.Version >= epoch.MaxVersion() && !raises && len(settings) == 0 {
 		fmt.Fprintf(w.textWriter(), "%s is at version %d, the newest that this release supports\n", o.Dir, r.Version)
 		if o.Rules != 0 {
@@ -122,6 +123,9 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	if switching != nil {
 		fmt.Fprintln(w.textWriter(), "the replicas now stay in the Backup while one of them is down (switching: adaptive)")
+	}
+	if forwarder != nil {
+		fmt.Fprintf(w.textWriter(), "CONFIRM messages now go through a forwarder (forwarder_from: %d)\n", forwarder[0].Value)
 	}
 	if raises {
 		fmt.Fprintf(w.textWriter(), "the ledger uses version %d of the rules\n", c.Rules())

@@ -134,10 +134,24 @@ func MissingForwarder(c *Cluster, catalog *scenario.Catalog) []epoch.Setting {
 	if inScenario || inRecord || !OptionsAt(c, record).Has(certroute.ForwarderOption) || catalog.Delays == nil {
 		return nil
 	}
-	delays, err := catalog.Delays(c.scenario)
-	witnesses := certroute.DeriveForwarderOption(len(record.Members), err == nil && delays.SharedChannel)
+	if BlockLength(c) == 0 && c.Genesis() == nil { // an upgrade enables blocks only for a marketplace with a genesis
+		return nil
+	}
+	witnesses := certroute.DeriveForwarderOption(len(record.Members), c.hasSharedChannel(catalog))
 	if witnesses == 0 {
 		return nil
 	}
 	return []epoch.Setting{{Name: certroute.ForwarderOption, Value: witnesses}}
+}
+
+// hasSharedChannel reports whether most replicas share a channel in the cluster's topology file. The stored scenario
+// does not name that topology.
+func (c *Cluster) hasSharedChannel(catalog *scenario.Catalog) bool {
+	if c.topologyFile == nil {
+		return false
+	}
+	s := *c.scenario
+	s.Topology, s.TopologyFile, s.N = c.TopologyFile, c.topologyFile, len(c.Record().Members)
+	delays, err := catalog.Delays(&s)
+	return err == nil && delays.SharedChannel
 }
