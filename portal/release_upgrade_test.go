@@ -27,25 +27,32 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// startReleasedMarket creates and starts a marketplace with the binaries of an earlier release. The parameter programs
-// is their directory. The genesis includes the fleet's accounts.
-func startReleasedMarket(t *testing.T, programs, protocol string, validators int, f *fleet) *testMarket {
+// runReleased runs a command of an earlier release's edgebft in dir. The parameter programs is the directory of that
+// release's binaries.
+func runReleased(t testing.TB, programs, dir string, args ...string) {
+	t.Helper()
+	cmd := exec.Command(filepath.Join(programs, "edgebft"), args...)
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s: %s", cmd, out)
+}
+
+// startReleasedMarket creates and starts a marketplace with the binaries of an earlier release. The function change
+// edits the genesis, and initFlags are added to "cluster init".
+func startReleasedMarket(
+	t *testing.T, programs, protocol string, validators int, change func(*founding.File), initFlags ...string,
+) *testMarket {
 	dir := t.TempDir()
-	run := func(args ...string) {
-		cmd := exec.Command(filepath.Join(programs, "edgebft"), args...)
-		cmd.Dir = dir
-		out, err := cmd.CombinedOutput()
-		require.NoError(t, err, "%s", out)
-	}
-	run("portal", "genesis", "new", "shop", fmt.Sprint("--validators=", validators))
+	runReleased(t, programs, dir, "portal", "genesis", "new", "shop", fmt.Sprint("--validators=", validators))
 	file, err := founding.Read(dir + "/shop/genesis.yaml")
 	require.NoError(t, err)
-	f.enrol(file, 100)
+	change(file)
 	data, err := file.Encode()
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(dir+"/shop/genesis.yaml", data, 0o600))
-	run("cluster", "init", "cluster", "--genesis=shop/genesis.yaml", "--keys=shop/keys", "--portals=3",
-		"--protocol", protocol)
+	runReleased(t, programs, dir, append([]string{
+		"cluster", "init", "cluster", "--genesis=shop/genesis.yaml", "--keys=shop/keys", "--portals=3", "--protocol", protocol,
+	}, initFlags...)...)
 	w := &testMarket{
 		t: t, genesisFile: file, seeds: make(map[string]founders.Seed), daemonPath: filepath.Join(programs, "edgebftd"),
 	}
@@ -131,7 +138,7 @@ func TestReleasedMarketplaceBundlesAfterAnUpgradeUnderLoad(t *testing.T) {
 	programs := testenv.ReleasedPrograms(t, "d313ee95") // release 0.4, the last without bundles
 	forEachProtocol(t, func(t *testing.T, protocol string, validators int) {
 		f := &fleet{t: t}
-		w := startReleasedMarket(t, programs, protocol, validators, f)
+		w := startReleasedMarket(t, programs, protocol, validators, func(file *founding.File) { f.enrol(file, 100) })
 		plan, err := w.PlanRelays([]string{"relay-0"}, deploy.RelayOptions{}, false, time.Now())
 		require.NoError(t, err)
 		w.reconfigure(plan)
