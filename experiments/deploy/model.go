@@ -15,11 +15,11 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// The model of a cluster is the part of its original scenario that describes simulated hardware. Nodes do not read it.
-const modelDir, modelFile = "model", "hardware.yaml"
+const modelDir, modelFile = cluster.ModelDir, cluster.ModelFile
 
 var hardwareModelKeys = []string{"topology", "costs", "transport", "loss", "cores", "nic"}
 

@@ -23,6 +23,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/format/strict"
@@ -119,6 +120,9 @@ func ClusterInit(w IO, o ClusterOptions) error {
 		if s, err = loadScenario(c, o.File, append(set, "workload.options.epochs="+defaultServiceEpochCount)); err != nil {
 			return err
 		}
+	}
+	if unused := cluster.UnusedOption(s, o.ClusterVersion); unused != nil {
+		fmt.Fprintf(w.Err, "warning: %v\n", unused)
 	}
 	var model *scenario.Scenario
 	if o.File != "" || s.Gateways != nil {

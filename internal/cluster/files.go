@@ -92,7 +92,6 @@ type Cluster struct {
 	doc                 *strict.Document
 	scenario            *scenario.Scenario
 	topology            *topology.Topology
-	topologyFile        *scenario.File
 	backgroundSnapshots bool // see Node.BackgroundSnapshots
 
 	genesisFile         *founding.File

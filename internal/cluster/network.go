@@ -430,7 +430,6 @@ func (c *Cluster) readTopology() error {
 	if err != nil {
 		return c.doc.Errorf("topology", "%w", err)
 	}
-	c.topologyFile = scenario.NewFile(c.TopologyFile, path, data)
 	if c.topology, err = topology.Parse(path, data); err != nil {
 		return err
 	}

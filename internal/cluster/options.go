@@ -143,15 +143,3 @@ func MissingForwarder(c *Cluster, catalog *scenario.Catalog) []epoch.Setting {
 	}
 	return []epoch.Setting{{Name: certroute.ForwarderOption, Value: witnesses}}
 }
-
-// hasSharedChannel reports whether most replicas share a channel in the cluster's topology file. The stored scenario
-// does not name that topology.
-func (c *Cluster) hasSharedChannel(catalog *scenario.Catalog) bool {
-	if c.topologyFile == nil {
-		return false
-	}
-	s := *c.scenario
-	s.Topology, s.TopologyFile, s.N = c.TopologyFile, c.topologyFile, len(c.Record().Members)
-	delays, err := catalog.Delays(&s)
-	return err == nil && delays.SharedChannel
-}

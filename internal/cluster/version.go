@@ -43,6 +43,17 @@ func ScenarioForVersion(s *scenario.Scenario, version int) *scenario.Scenario {
 	return &older
 }
 
+// UnusedOption returns the reason why ScenarioForVersion omits an option that the user has set, or nil. The version is
+// the argument of InitialVersion.
+func UnusedOption(s *scenario.Scenario, requested int) error {
+	version, err := InitialVersion(s, requested)
+	if _, derived := s.Derived()[forwarderKey]; err != nil || derived || ScenarioForVersion(s, version) == s {
+		return nil
+	}
+	return fmt.Errorf("%s is ignored, because it needs cluster version %d, and this cluster has version %d",
+		forwarderKey, certroute.ClusterVersion, version)
+}
+
 // InitialWorkloadRules returns the value of Cluster.WorkloadRules for a new cluster with the given cluster version. The
 // result is never below 6, because release 0.4 already uses rules version 6 at cluster version 1.
 func InitialWorkloadRules(version int) int { return int(max(6, maxLedgerRules(uint32(version)))) }
