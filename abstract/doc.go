@@ -62,9 +62,10 @@
 //	SYNC, SYNC-POINT           Replica.onSyncTimer, onSyncCommand, onSyncPoint, joinBackup
 //
 // Detection. If a client probes a fast instance that makes no progress, the replica pings its peers, and stops the
-// instance if one stays silent while n-f reply quickly. Clients of a stopped instance get STAND-BY and then stay
-// silent, because their probes and PANICs would delay the switch. The other clients of their process withhold new
-// requests, and follow when one of them has committed in a later instance (Client.followHost).
+// instance if one stays silent while n-f reply quickly, unless all probing clients have since sent their next request.
+// Clients of a stopped instance get STAND-BY and then stay silent, because their probes and PANICs would delay the
+// switch. The other clients of their process withhold new requests, and follow when one of them has committed in a
+// later instance (Client.followHost).
 //
 // Handover. A replica that stops an instance sends its ABORT to the others, which stop as well. If a Backup follows, a
 // replica with 2f+1 ABORTs submits them to its total order (BEGIN). If a fast instance follows, replica 0 waits for the

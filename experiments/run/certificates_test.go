@@ -56,3 +56,21 @@ func TestQuorumDoesNotSuspectTheReplicaBehindItsPortalsBundles(t *testing.T) {
 		require.Empty(t, r.Switches)
 	}
 }
+
+// The last replica is the forwarder of Quorum and Chain, and a passive replica of XPaxos. All distribute certificates.
+func TestCrashOfAForwarderOrDistributorTimesOutNoRequest(t *testing.T) {
+	testenv.Slow(t)
+	for _, protocol := range []string{"quorum", "chain", "rbft", "xpaxos"} {
+		crash := []string{
+			"protocol=" + protocol, "n=16", "clients=256", "client_hosts=64", "workload={app: savs, options: {start: steady}}",
+			"window={warmup: 5s, measure: 20s}", "faults=[{kind: crash, nodes: [15], at: 12s}]",
+		}
+		r := simulatePortals(t, crash...)
+		require.Positive(t, r.Committed, protocol)
+		require.Zero(t, r.TimedOut, protocol)
+		if protocol == "quorum" || protocol == "chain" {
+			direct := simulatePortals(t, append(crash, "options.forwarder_from=0")...)
+			require.Less(t, r.LongestOutageMS.Float(), 1.25*direct.LongestOutageMS.Float(), protocol)
+		}
+	}
+}

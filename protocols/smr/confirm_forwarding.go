@@ -46,8 +46,8 @@ func (n *Notary) forwarderOf(witnesses protocols.Group) protocols.NodeID {
 	return witnesses[len(witnesses)-1]
 }
 
-// broadcastConfirm confirms a position to all replicas. A direct CONFIRM never replaces the message to the forwarder, on
-// which the other replicas depend. A state for a backup is confirmed directly too, because it need not end a block.
+// broadcastConfirm confirms a position to all replicas. A direct CONFIRM never replaces the message to the forwarder,
+// on which the other replicas depend. A state for a backup is confirmed directly too, because it need not end a block.
 func (n *Notary) broadcastConfirm(witnesses protocols.Group, position uint64) {
 	forwarder := n.forwarderOf(witnesses)
 	var direct protocols.Group
@@ -130,8 +130,8 @@ func (n *Notary) usesForwarder(witnesses protocols.Group) bool {
 	return n.forwarderOf(witnesses) != protocols.Nobody && n.env.Now() >= n.forwarding.directUntil
 }
 
-// forwarderWaitLeft returns how much longer this replica waits for the forwarder. A forwarder that advances finality just
-// in time never looks silent, so the wait of the oldest block is limited too. That limit leaves the witnesses time
+// forwarderWaitLeft returns how much longer this replica waits for the forwarder. A forwarder that advances finality
+// just in time never looks silent, so the wait of the oldest block is limited too. That limit leaves the witnesses time
 // to answer before timeLeft takes missing CONFIRMs for congestion.
 func (n *Notary) forwarderWaitLeft() time.Duration {
 	now := n.env.Now()

@@ -24,7 +24,7 @@
 // # Certificates
 //
 // Whenever the number of executed requests reaches a multiple of B (ReplicaOptions.Block), even in the middle of a
-// batch, a replica signs (number of requests, block digest, state root) and sends it to the others as CERTIFY. f+1
+// batch, a replica signs (number of requests, block digest, state root) and sends it to other replicas as CERTIFY. f+1
 // matching signatures form a [Certificate]: one of their signers is correct, and correct replicas sign final states
 // only. MAC-based protocols have no other proof that a third party can verify. [VerifyCertificate] needs nothing but
 // the keys of the replicas. One certificate in sixteen covers the checkpoint digest, too, so that a node can verify a
@@ -48,7 +48,9 @@
 // For a backup, a client listed in protocols.Config.Keepers can at any time have the replicas sign the full state, and
 // then copy it ([Copier]). Another cluster can be restored from that copy (protocols.Config.Inherited).
 //
-// CERTIFY is not retransmitted. A replica can lack a certificate if it misses a CERTIFY, or if it is
+// In a cluster with readers, votes go only to a few collectors, and a replica asks for the votes that it lacks; package
+// internal/consensus/certroute has the rules. Otherwise, and below cluster version 7, CERTIFY goes to all replicas and
+// is not retransmitted. A replica can lack a certificate if it misses a CERTIFY, or if it is
 // ReplicaOptions.Certificates/2 blocks behind or ahead of the others. The next block's certificate fills the gap,
 // because it covers the whole prefix. If that takes too long, choose a smaller B. Readers need the certificate of each
 // block, so a replica with readers also accepts late votes for all blocks that it retains.

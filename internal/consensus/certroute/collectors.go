@@ -19,8 +19,8 @@ const (
 	DistributorResends = 4
 )
 
-// Distributors returns the replicas that take turns as distributor in a term with the given witnesses. A broadcast would
-// delay a witness's next protocol message on its link, so the other replicas take turns if there are several.
+// Distributors returns the replicas that take turns as distributor in a term with the given witnesses. A broadcast
+// would delay a witness's next protocol message on its link, so the other replicas take turns if there are several.
 func Distributors(replicas, witnesses protocols.Group) protocols.Group {
 	if len(replicas)-len(witnesses) < 2 {
 		return replicas

@@ -12,17 +12,18 @@
 //
 // These rules apply in clusters with block readers:
 //
-//  1. A replica that streams blocks to a reader broadcasts WANT-VOTES. That is a lease, which it renews while the stream
-//     is open.
+//  1. A replica that streams blocks to a reader broadcasts WANT-VOTES. That is a lease, which it renews while the
+//     stream is open.
 //  2. A replica sends CERTIFY only to the block's collectors: its [Distributor] and the lease holders.
 //  3. The distributor sends the certificate to the replicas without a lease (CERTIFICATE).
 //  4. A replica that lacks the certificate 4 R after its own vote asks all replicas for their votes (WANT-VOTES). A
-//     replica that serves readers asks after R. It asks again whenever a reader requests that block, at most once per 4 R.
+//     replica that serves readers asks after R. It asks again whenever a reader requests that block, at most once per 4
+//     R.
 //
 // A faulty distributor thus delays its share of the certificates by at most 4.5 R and a round trip, and those blocks
 // cost an all-to-all exchange. It keeps its turns, even if it has crashed. A lease holder collects the votes itself, so
-// readers do not depend on the distributor. Voters lose the leases in a restart or a new epoch, which can delay a reader
-// once, by 1.5 R and a round trip.
+// readers do not depend on the distributor. Voters lose the leases in a restart or a new epoch, which can delay a
+// reader once, by 1.5 R and a round trip.
 //
 // A false lease adds n messages per block. A Byzantine reader can make all replicas take leases, and so restore the
 // all-to-all exchange. Answers to WANT-VOTES are paid from the asking replica's budget (package budget).
@@ -43,9 +44,9 @@
 //
 // Witnesses keep sending to the forwarder meanwhile, so the replicas need not agree on the fallback. A silent forwarder
 // delays a block by at most 4 R and a round trip. A forwarder that stays just within both waits is never replaced, and
-// delays each block by at most the larger of M/4 and R, plus a round trip. That is less than the M for which any witness
-// can withhold its own CONFIRM. Missing CONFIRMs count as congestion only after M/2. If R is at most M/4, as it is by
-// default, the direct answers arrive earlier, so a forwarder cannot extend the stall timeout.
+// delays each block by at most the larger of M/4 and R, plus a round trip. That is less than the M for which any
+// witness can withhold its own CONFIRM. Missing CONFIRMs count as congestion only after M/2. If R is at most M/4, as it
+// is by default, the direct answers arrive earlier, so a forwarder cannot extend the stall timeout.
 //
 // The forwarder cannot check the other replicas' MACs, so any Byzantine witness can force the direct exchange too.
 package certroute
