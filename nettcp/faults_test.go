@@ -150,7 +150,7 @@ func TestHellosThatAreRefused(t *testing.T) {
 		{"another node", func(x *hello) { x.firstNode++ }, "but its key belongs to clients 1048576 to 1048576"},
 		{"more clients than granted", func(x *hello) { x.nodeCount = 100 }, "it claims to be node 1048576 and 99 more"},
 		{"another protocol", func(x *hello) { x.schemaHashes[len(x.schemaHashes)-1]++ }, "it runs another protocol"},
-		{"a later release", func(x *hello) { x.versions = Versions{5, 6} }, "it supports versions 5 to 6, this process supports versions 1 to 4: upgrade to an intermediate release first"},
+		{"a later release", func(x *hello) { x.versions = Versions{5, 8} }, "it supports versions 5 to 8, this process supports versions 1 to 4: upgrade to an intermediate release first"},
 		{"no such class", func(x *hello) { x.class = 17 }, "traffic class 17"},
 		{"an unused class", func(x *hello) { x.class = byte(protocols.ClassGossip) }, "does not use"},
 	} {
