@@ -72,6 +72,9 @@ func (c *Config) checkChannels() error {
 		}
 	}
 	for i, p := range t.Places {
+		if err := t.CheckRadio(i); err != nil {
+			return fmt.Errorf("netsim: topology %q: %w", t.Name, err)
+		}
 		switch {
 		case p.Channel == "":
 		case t.ChannelOf(i) < 0:
@@ -102,14 +105,37 @@ func (s *Sim) openChannels() {
 	}
 }
 
-// capacity returns ChannelStats.Capacity.
-func (c *channel) capacity(spec *topology.Channel) int64 {
+// capacity returns ChannelStats.Capacity for a hop to or from the given radio.
+func (c *channel) capacity(spec *topology.Channel, radio topology.Radio) int64 {
 	const payload = defaultMTU - tcpHeaderBytes
 	if c.plain != nil {
 		return int64(c.plain.link.rate) / 8 * payload / (defaultMTU + c.plain.link.framing)
 	}
-	packets, duration := c.FullAggregate(defaultMTU)
-	return packets * payload * 1000 * (1_000_000 - spec.NeighboursPPM) / duration
+	packets, duration := c.FullAggregate(defaultMTU, radio.Rate)
+	errorFree := packets * payload * 1000 * (1_000_000 - spec.NeighboursPPM) / duration
+	return errorFree * (1_000_000 - radio.ErrorsPPM) / 1_000_000
+}
+
+// radioStats returns Stats.Radios.
+func (s *Sim) radioStats() (list []RadioStats) {
+	t := s.cfg.Topology
+	if len(s.tcp.channels) == 0 {
+		return nil
+	}
+	byPlace := make([]RadioStats, len(t.Places))
+	for _, h := range s.hosts {
+		if h.station != nil {
+			byPlace[h.place].Stations++
+			byPlace[h.place].Airtime += h.station.Airtime()
+		}
+	}
+	for place, r := range byPlace {
+		if i := t.ChannelOf(place); r.Stations > 0 {
+			r.Place, r.Capacity = place, s.tcp.channels[i].capacity(&t.Channels[i], t.RadioOf(place))
+			list = append(list, r)
+		}
+	}
+	return list
 }
 
 // joinChannel connects a host to the channel of its place, if that has one.
@@ -128,7 +154,7 @@ func (s *Sim) joinChannel(h *host) error {
 		return fmt.Errorf("netsim: host %q: channel %q already has the maximum of %d stations; use fewer hosts or more channels",
 			h.name, s.cfg.Topology.Channels[i].Name, topology.MaxStations)
 	}
-	h.station = &station{Station: c.AddStation(), channel: c}
+	h.station = &station{Station: c.AddStation(s.cfg.Topology.RadioOf(h.place)), channel: c}
 	h.link.MTU = min(h.link.MTU, defaultMTU)
 	if h.profile != nil {
 		h.station.bus.rate = uint64(h.profile.WiFiBus)

@@ -117,6 +117,11 @@ func (s *Sim) Overruns() (list []Overrun) {
 		if c.plain != nil {
 			m = c.plain.meter
 		}
+		for place := range s.cfg.Topology.Places {
+			if s.cfg.Topology.ChannelOf(place) == i {
+				spec.Rate = max(spec.Rate, s.cfg.Topology.RadioOf(place).Rate)
+			}
+		}
 		if spec.DoubleSpeed {
 			spec.Rate *= 2
 		}

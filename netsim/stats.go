@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -107,7 +108,17 @@ type ChannelStats struct {
 	// that found the access point's queue full.
 	Aggregates, Packets, Dropped int64
 	// Capacity is the TCP payload in bytes per second that one hop carries in full packets and aggregates, without
-	// collisions and TCP acknowledgements.
+	// collisions, frame errors and TCP acknowledgements, at the channel's rate.
+	Capacity int64
+}
+
+// RadioStats holds the counters of the hosts of one place on a Wi-Fi channel.
+type RadioStats struct {
+	Place    int // index in Topology.Places
+	Stations int
+	// Airtime is the part of ChannelStats.Airtime that was spent on packets from and to these hosts, in ns.
+	Airtime int64
+	// Capacity is ChannelStats.Capacity at the place's rate and frame error rate.
 	Capacity int64
 }
 
@@ -134,6 +145,8 @@ type Stats struct {
 	Types   []TypeStats
 	// Channels is in the order of Topology.Channels.
 	Channels []ChannelStats
+	// Radios has an entry for each place with hosts on a Wi-Fi channel.
+	Radios []RadioStats
 	// Uplinks has an entry for each place with a shared uplink.
 	Uplinks []UplinkStats
 }
@@ -207,8 +220,10 @@ func (s *Sim) Stats() Stats {
 		})
 	}
 	for i, c := range s.tcp.channels {
-		st.Channels[i].Capacity = c.capacity(&s.cfg.Topology.Channels[i])
+		spec := &s.cfg.Topology.Channels[i]
+		st.Channels[i].Capacity = c.capacity(spec, topology.Radio{Rate: spec.Rate})
 	}
+	st.Radios = s.radioStats()
 	for i, u := range s.tcp.uplinks {
 		if u != nil {
 			st.Uplinks = append(st.Uplinks, UplinkStats{Place: i, Up: u.up.statsAt(s.now), Down: u.down.statsAt(s.now)})

@@ -14,7 +14,7 @@ import (
 // one access point.
 type Channel struct {
 	Name string
-	// Rate is the physical bit rate of every radio, in bit/s.
+	// Rate is the physical bit rate in bit/s. A place can have its own (Radio).
 	Rate int64
 	// Preamble is the fixed duration before each transmission, in nanoseconds.
 	Preamble int64
@@ -97,13 +97,7 @@ func (p *parser) parseChannel(name string, v strict.Cursor) Channel {
 		}
 	}
 	c.Framing, c.Burst = optionalInt(m.Get("framing"), 1, maxFraming), optionalInt(m.Get("burst"), 0, maxBurst)
-	var rate strict.BitRate
-	e := m.Need("rate")
-	if err := rate.ParseScalar(e.Text()); err != nil || rate < minChannelRate || rate > maxChannelRate {
-		e.Failf("is %q; give the bit rate of the channel, from %s to %s, for example 72.2Mbit/s",
-			e.Text(), strict.BitRate(minChannelRate), strict.BitRate(maxChannelRate))
-	}
-	c.Rate = int64(rate)
+	c.Rate = parsePhysicalRate(m.Need("rate"), "channel")
 	if e := m.Get("preamble"); e.Present() {
 		c.Preamble = int64(e.Duration(0, maxPreamble))
 	}
@@ -119,6 +113,15 @@ func (p *parser) parseChannel(name string, v strict.Cursor) Channel {
 		c.Queue = e.Int(c.minQueue(), maxQueueBytes)
 	}
 	return c
+}
+
+func parsePhysicalRate(v strict.Cursor, owner string) int64 {
+	var rate strict.BitRate
+	if err := rate.ParseScalar(v.Text()); err != nil || rate < minChannelRate || rate > maxChannelRate {
+		v.Failf("is %q; give the bit rate of the %s, from %s to %s, for example 72.2Mbit/s",
+			v.Text(), owner, strict.BitRate(minChannelRate), strict.BitRate(maxChannelRate))
+	}
+	return int64(rate)
 }
 
 // channelName reads a place's reference to a channel.

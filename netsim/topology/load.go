@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"sort"
 	"strings"
@@ -105,8 +106,8 @@ const (
 //	  lte: {up: 12Mbit/s, down: 35Mbit/s, rtt: {median: 45ms}, loss_ppm: 500, burst: 5, queue: 375000, usd_gb: 2}
 //	jitter: correlated         # optional: or independent, for a draw per message
 //	places:                    # locations of hosts
-//	  - {name: north, link: fibre, profile: server, channel: hub}
-//	  - {name: south, link: free, channel: wifi, uplink: lte}
+//	  - {name: north, link: fibre, profile: server, channel: hub, host: 192.168.1.11}
+//	  - {name: south, link: free, channel: wifi, radio: {rate: 7.2Mbit/s, errors: 10%}, uplink: lte}
 //	within: {delay: {median: 150us, p99: 500us}}       # between hosts of one place
 //	default: {rtt: {median: 2ms, p99: 5ms}}            # optional, for pairs not listed
 //	paths:                     # between places: both ways, or one way
@@ -171,7 +172,7 @@ func (p *parser) parseTopology() *Topology {
 		t.IndependentJitter = v.OneOf("correlated", "independent") == "independent"
 	}
 	for _, v := range top.Need("places").List(1, maxPlaces) {
-		m := v.Map("name", "link", "profile", "channel", "uplink")
+		m := v.Map("name", "link", "profile", "channel", "uplink", "radio", "host")
 		place := Place{Name: m.Need("name").Name()}
 		if slices.Contains(p.places, place.Name) {
 			v.Failf("place %q is given twice", place.Name)
@@ -184,7 +185,13 @@ func (p *parser) parseTopology() *Topology {
 		if e := m.Get("channel"); e.Present() {
 			place.Channel = channelName(e, t.Channels)
 		}
+		if e := m.Get("host"); e.Present() {
+			place.Host = parseHost(e)
+		}
 		t.Places = append(t.Places, place)
+		if e := m.Get("radio"); e.Present() {
+			t.Places[len(t.Places)-1].Radio = parseRadio(e, t)
+		}
 		p.places = append(p.places, place.Name)
 	}
 	for _, c := range t.Channels {
@@ -204,6 +211,16 @@ func (p *parser) parseTopology() *Topology {
 		t.Devices = p.parsePlaceList(v)
 	}
 	return t
+}
+
+// hostPattern admits only characters that are safe in a printed shell command.
+var hostPattern = regexp.MustCompile(`^[A-Za-z0-9:][A-Za-z0-9._:%-]{0,252}$`)
+
+func parseHost(v strict.Cursor) string {
+	if !hostPattern.MatchString(v.Text()) {
+		v.Failf("%q is not a valid host name or IP address", v.Text())
+	}
+	return v.Text()
 }
 
 func (p *parser) parseLink(v strict.Cursor) Link {
@@ -458,6 +475,9 @@ func (t *Topology) hash() string {
 			if c.Plain {
 				fmt.Fprintf(h, "plain %d %d\n", c.Framing, c.Burst)
 			}
+		}
+		if p.Radio != (Radio{}) {
+			fmt.Fprintf(h, "radio %d %d\n", p.Radio.Rate, p.Radio.ErrorsPPM)
 		}
 		if u := p.Uplink; u != nil {
 			first := slices.IndexFunc(t.Places, func(p Place) bool { return p.Uplink == u })

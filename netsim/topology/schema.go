@@ -115,7 +115,12 @@ func JSONSchema() map[string]any {
 		"places": list(closedObject(object{
 			"uplink":  text("kind of the uplink that its hosts share for traffic to other places; none if left out"),
 			"channel": text("shared channel that its hosts use in addition to their links; none if left out"),
-			"name":    name("name of the place"), "link": text("kind of access link"), "profile": name("CPU profile of its hosts; see edgebft list profiles"),
+			"radio": closedObject(object{
+				"rate":   text("bit rate between each host and the access point of its Wi-Fi channel; the channel's if left out"),
+				"errors": text("share of the frames that are lost and repeated, at most 50%; 0% if left out"),
+			}),
+			"host": text("address of the real machine at this place, for the commands that edgebft choose prints"),
+			"name": name("name of the place"), "link": text("kind of access link"), "profile": name("CPU profile of its hosts; see edgebft list profiles"),
 		}, "name", "link"), 1, maxPlaces, "locations of hosts"),
 		"within":   path(nil),
 		"default":  path(nil),

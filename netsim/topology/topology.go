@@ -44,6 +44,10 @@ type Place struct {
 	Channel string
 	// Uplink, if not nil, carries all traffic between the hosts of this place and other places.
 	Uplink *Uplink
+	// Radio applies on a Wi-Fi channel. The zero value is the channel's rate, without frame errors.
+	Radio Radio
+	// Host, if not empty, is the address of the real machine that the place describes. It does not affect a run.
+	Host string
 }
 
 // Topology is a set of places and the paths between them.

@@ -27,7 +27,8 @@ const (
 )
 
 // BuiltinNote tells users the limitations of the built-in reference measurements.
-const BuiltinNote = "The references are an ideal Wi-Fi channel in ns-3 and Linux TCP on emulated links. " +
+const BuiltinNote = "The references are Wi-Fi in ns-3, with fixed rates and independent frame errors, " +
+	"and Linux TCP on emulated links. " +
 	"No real radio or board was measured."
 
 // Comparison is the result of one row.
@@ -113,6 +114,13 @@ func (r *Row) parameters() string {
 	}
 	if r.trace != nil {
 		text += " trace"
+	}
+	if r.FarTo > 0 {
+		text += fmt.Sprintf(" far=%d-%d", r.FarFrom, r.FarTo-1)
+		if r.Rate > 0 {
+			text += fmt.Sprintf(" %gMbit/s", float64(r.Rate)/1e6)
+		}
+		text += fmt.Sprintf(" errors=%g%%", float64(r.LossPPM)/1e4)
 	}
 	if r.hasLinkParameters() {
 		text += fmt.Sprintf(" %v %gMbit/s loss=%g%%", r.RTT, float64(r.Rate)/1e6, float64(r.LossPPM)/1e4)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -29,6 +30,9 @@ type Row struct {
 	RTT           time.Duration
 	LossPPM, Rate int64
 	uplinks
+	// On Wi-Fi, Rate and LossPPM are the rate and the frame error rate of the hosts from FarFrom up to, but excluding,
+	// FarTo. Servers count before clients.
+	FarFrom, FarTo int
 
 	N, Clients, Size, Count, Reply, Window int
 	Pause, Warmup, Measure                 time.Duration
@@ -54,7 +58,7 @@ const (
 )
 
 var (
-	textColumns   = []string{"pattern", "id", "link", "profile", "trace"}
+	textColumns   = []string{"pattern", "id", "link", "profile", "trace", "far"}
 	numberColumns = []string{
 		"rtt_ms", "loss_ppm", "rate_kbit", "n", "clients", "size", "count", "reply", "window",
 		"pause_ms", "warmup_ms", "measure_ms", "reference", "uplinks", "down_kbit", "queue_bytes",
@@ -123,6 +127,9 @@ func (t table) parseRow(file string) Row {
 	if r.Reference = float64(millionths) / 1e6; millionths == 0 {
 		t.fail("reference", "is missing or 0; give the operations per second, or with pause_ms the mean latency in ms")
 	}
+	if t.text("far") != "" {
+		r.FarFrom, r.FarTo = t.hostRange("far", r.N+r.Clients)
+	}
 	t.checkLink(&r)
 	if t.Err() == nil {
 		t.checkPattern(&r)
@@ -132,8 +139,15 @@ func (t table) parseRow(file string) Row {
 
 func (t table) checkLink(r *Row) {
 	switch {
-	case !r.hasLinkParameters() && (r.RTT > 0 || r.LossPPM > 0 || r.Rate > 0):
-		t.fail("link", "is %s, which takes no rtt_ms, loss_ppm or rate_kbit; clear them, or use %s", r.Link, privateLink)
+	case !r.hasLinkParameters() && r.RTT > 0:
+		t.fail("link", "is %s, which takes no rtt_ms; clear it, or use %s", r.Link, privateLink)
+	case !r.hasLinkParameters() && r.FarTo == 0 && (r.LossPPM > 0 || r.Rate > 0):
+		t.fail("link", "is %s, where loss_ppm and rate_kbit apply to the hosts in the column far; "+
+			"give these hosts, for example 0-3, or use %s", r.Link, privateLink)
+	case r.hasLinkParameters() && r.FarTo > 0:
+		t.fail("far", "applies only to Wi-Fi; clear it, or use the link site-2.4ghz or site-5ghz")
+	case r.FarTo > 0 && r.Rate > 0 && r.Rate < 100_000:
+		t.fail("rate_kbit", "is %d; give at least 100 for a radio, or 0 for the channel's rate", r.Rate/1000)
 	case r.hasLinkParameters() && r.RTT == 0:
 		t.fail("rtt_ms", "is missing or 0; give the round-trip time of the link, for example 45")
 	case r.hasLinkParameters() && r.Rate == 0:
@@ -190,6 +204,20 @@ func (t table) integer(column string, fallback, low, high int) int {
 		t.fail(column, "is %q; give a number from %d to %d", t.text(column), low, high)
 	}
 	return v
+}
+
+// hostRange parses a cell such as "3" or "0-19". It returns the first host, and the host after the last.
+func (t table) hostRange(column string, hosts int) (from, to int) {
+	first, last, isRange := strings.Cut(t.text(column), "-")
+	if !isRange {
+		last = first
+	}
+	from, err := strconv.Atoi(strings.TrimSpace(first))
+	to, lastErr := strconv.Atoi(strings.TrimSpace(last))
+	if err != nil || lastErr != nil || to < from || to >= hosts {
+		t.fail(column, "is %q; give a host or a range of hosts within 0-%d", t.text(column), hosts-1)
+	}
+	return from, to + 1
 }
 
 // duration parses a cell as a duration in milliseconds, of at most one hour.

@@ -5,6 +5,7 @@ package netref
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
@@ -96,6 +97,9 @@ func (r *Row) buildSimulation(seed uint64, m *meter) (*netsim.Sim, error) {
 		} else {
 			n.targets, spec.Profile, spec.Place = p.targets(r, i), costs, i%max(r.Sites, 1)
 		}
+		if r.FarFrom <= i && i < r.FarTo {
+			spec.Place = farPlace
+		}
 		host, err := sim.AddHost(spec)
 		if err != nil {
 			return nil, err
@@ -113,7 +117,7 @@ func (r *Row) topology() (*topology.Topology, error) {
 		return r.sitesTopology()
 	}
 	if r.Link != privateLink {
-		return topology.Load(r.Link)
+		return r.wifiTopology()
 	}
 	// The reference link serialises each packet once, so only the uplink has a rate.
 	return &topology.Topology{
@@ -121,4 +125,18 @@ func (r *Row) topology() (*topology.Topology, error) {
 		Places: []topology.Place{{Name: "hosts", Link: topology.Link{Up: r.Rate, Queue: privateLinkQueueBytes}}},
 		Paths:  [][]topology.Path{{{Floor: int64(r.RTT / 2), LossPPM: r.LossPPM}}},
 	}, nil
+}
+
+// farPlace is the place of the hosts in the column "far". The Wi-Fi topologies have two equal places.
+const farPlace = 1
+
+func (r *Row) wifiTopology() (*topology.Topology, error) {
+	loaded, err := topology.Load(r.Link)
+	if err != nil {
+		return nil, err
+	}
+	t := *loaded
+	t.Places = slices.Clone(t.Places)
+	t.Places[farPlace].Radio = topology.Radio{Rate: r.Rate, ErrorsPPM: r.LossPPM}
+	return &t, nil
 }

@@ -1,14 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package wifi models one IEEE 802.11 channel with an access point: a half-duplex medium with random backoff,
-// collisions and frame aggregation. All radios are in range of each other and use one rate, and only collisions destroy
-// frames.
+// collisions and frame aggregation. All radios are in range of each other.
+//
+// Each station has a fixed rate and a frame error rate, which apply in both directions between it and the access point:
+//   - An aggregate is sent at its station's rate, and the limit of its duration applies at that rate.
+//   - Without a collision, each packet is lost independently, whatever its size. Acknowledgements are never lost.
+//   - A lost packet keeps its place in the queue, and is repeated until it arrives. The receiver releases packets in
+//     order, so TCP sees a delay but no loss.
+//   - If no packet of an aggregate arrives, the sender doubles its contention window, as after a collision.
 //
 // The caller adds stations, queues packets with Uplink and Downlink, and calls Advance at the time that Next returns.
 // Traffic between two stations takes both calls. Times are in nanoseconds.
 package wifi
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/edgebft/edgebft/netsim/internal/container"
@@ -24,7 +31,7 @@ const (
 	frameOverhead        = 42 // bytes per packet: MAC and LLC headers, checksum, delimiter
 	maxAggregateBytes    = 65_535
 	maxAggregateTime     = 5_484_000
-	// MaxAggregate is the maximum number of packets in one transmission.
+	// MaxAggregate is the maximum number of packets in one transmission, and the window of a block acknowledgement.
 	MaxAggregate = 64
 )
 
@@ -54,22 +61,39 @@ type Counters struct {
 // Station is a host's association with the access point.
 type Station[P Packet] struct {
 	radio                      radio[P]
-	uplinkQueue, downlinkQueue container.FIFO[queuedPacket[P]]
+	uplinkQueue, downlinkQueue packetQueue[P]
+	spec                       topology.Radio
+	maxBytes                   int64 // size limit of an aggregate
+	errorDrawCount             uint64
+	airtime                    int64
+}
+
+// Airtime returns the station's part of Counters.Airtime: its transmissions in both directions, and the contention
+// before them. A collision counts for the station with the longest transmission.
+func (s *Station[P]) Airtime() int64 { return s.airtime }
+
+// packetQueue holds the packets for one direction between a station and the access point. Its first packet has not
+// arrived.
+type packetQueue[P Packet] struct {
+	container.FIFO[queuedPacket[P]]
+	station *Station[P]
 }
 
 type queuedPacket[P Packet] struct {
 	packet     P
 	enqueueSeq int64
+	hasArrived bool // the receiver holds it back behind a lost packet
 }
 
 type radio[P Packet] struct {
 	id int32
 	// queues holds the non-empty queues, one per next hop, ordered by their oldest packet.
-	queues           container.Heap[*container.FIFO[queuedPacket[P]]]
+	queues           container.Heap[*packetQueue[P]]
 	contentionWindow uint64
 	backoffEndSlot   int64 // the value of Channel.elapsedSlots at which the backoff counter reaches 0
 	backoffDrawCount uint64
-	aggregateLen     int // packets in the current transmission, from the front of the first queue
+	// The current transmission has the packets that have not arrived among the first aggregateSpan of the first queue.
+	aggregateSpan int
 }
 
 type mediumState uint8
@@ -82,10 +106,9 @@ const (
 
 // Channel is the medium with its radios.
 type Channel[P Packet] struct {
-	spec     topology.Channel
-	maxBytes int64 // size limit of an aggregate
-	random   func(radio int32, counter uint64) uint64
-	deliver  func(P)
+	spec    topology.Channel
+	random  func(radio int32, counter uint64) uint64
+	deliver func(P)
 
 	accessPoint      radio[P]
 	accessPointBytes int64 // bytes in the access point
@@ -99,6 +122,7 @@ type Channel[P Packet] struct {
 	elapsedSlots int64 // number of backoff slots that elapsed before busyUntil
 	contenders   container.Heap[*radio[P]]
 	senders      []*radio[P]
+	slowest      *Station[P] // the station of the longest current transmission
 	received     []P
 	// lastTxWasMultiPacket is set if the last transmission delivered several packets.
 	lastTxWasMultiPacket bool
@@ -111,13 +135,14 @@ type Channel[P Packet] struct {
 	// The last delivered aggregate had aggregateBytes, and took aggregateAirtime with the contention and collisions before
 	// it. chargedAirtime is the total of all such times.
 	aggregateBytes, aggregateAirtime, chargedAirtime int64
+	// stationsAirtime is the total of Station.Airtime.
+	stationsAirtime int64
 }
 
 // New returns an idle channel. random is a pure function that returns 64 uniform bits. Advance calls deliver for each
 // packet that has crossed the channel; deliver may queue packets.
 func New[P Packet](spec topology.Channel, random func(radio int32, counter uint64) uint64, deliver func(P)) *Channel[P] {
 	c := &Channel[P]{spec: spec, random: random, deliver: deliver, accessPoint: radio[P]{contentionWindow: minWindow}}
-	c.maxBytes = min(maxAggregateBytes, (maxAggregateTime-spec.Preamble)*spec.Rate/8e9)
 	c.scheduleNeighbourBurst()
 	return c
 }
@@ -130,10 +155,19 @@ func (c *Channel[P]) scaledDuration(d int64) int64 {
 	return d
 }
 
-// AddStation associates a station.
-func (c *Channel[P]) AddStation() *Station[P] {
+// AddStation associates a station. If spec has no rate, the station uses the channel's rate.
+func (c *Channel[P]) AddStation(spec topology.Radio) *Station[P] {
 	c.stationCount++
-	return &Station[P]{radio: radio[P]{id: c.stationCount, contentionWindow: minWindow}}
+	spec.Rate = cmp.Or(spec.Rate, c.spec.Rate)
+	s := &Station[P]{radio: radio[P]{id: c.stationCount, contentionWindow: minWindow}, spec: spec}
+	s.maxBytes = c.maxBytes(spec.Rate)
+	s.uplinkQueue.station, s.downlinkQueue.station = s, s
+	return s
+}
+
+// maxBytes returns the size limit of an aggregate at a bit rate.
+func (c *Channel[P]) maxBytes(rate int64) int64 {
+	return min(maxAggregateBytes, (maxAggregateTime-c.spec.Preamble)*rate/8e9)
 }
 
 // Stations returns the number of stations.
@@ -156,7 +190,7 @@ func (c *Channel[P]) Downlink(now int64, to *Station[P], p P) bool {
 	return true
 }
 
-func (c *Channel[P]) enqueue(now int64, r *radio[P], q *container.FIFO[queuedPacket[P]], p P) {
+func (c *Channel[P]) enqueue(now int64, r *radio[P], q *packetQueue[P], p P) {
 	if r.queues.Len() == 0 {
 		c.accountAirtime(now)
 		switch {
@@ -171,7 +205,7 @@ func (c *Channel[P]) enqueue(now int64, r *radio[P], q *container.FIFO[queuedPac
 	if c.lastEnqueueSeq++; q.Len() == 0 {
 		r.queues.Push(c.lastEnqueueSeq, q)
 	}
-	q.Push(queuedPacket[P]{p, c.lastEnqueueSeq})
+	q.Push(queuedPacket[P]{packet: p, enqueueSeq: c.lastEnqueueSeq})
 }
 
 // isMediumBusy reports whether a packet that is queued now finds the medium busy. The idle gap (AIFS) after a
@@ -241,7 +275,7 @@ func (c *Channel[P]) Advance(now int64) {
 
 // beginTransmission lets all radios whose counter is 0 send an aggregate, and returns the duration of the longest.
 func (c *Channel[P]) beginTransmission() int64 {
-	var longest int64
+	longest := int64(-1)
 	for c.contenders.Len() > 0 {
 		due, r := c.contenders.Min()
 		if due > c.elapsedSlots {
@@ -249,30 +283,48 @@ func (c *Channel[P]) beginTransmission() int64 {
 		}
 		c.senders = append(c.senders, c.contenders.Pop())
 		_, q := r.queues.Min()
-		var bytes int64
-		for r.aggregateLen = 0; r.aggregateLen < min(q.Len(), MaxAggregate); r.aggregateLen++ {
-			size := q.At(r.aggregateLen).packet.Seal() + frameOverhead
-			if r.aggregateLen > 0 && bytes+size > c.maxBytes {
-				break
-			}
-			bytes += size
+		if duration := r.fillAggregate(q) * 8e9 / q.station.spec.Rate; duration > longest {
+			longest, c.slowest = duration, q.station
 		}
-		longest = max(longest, bytes)
 	}
 	// Under EDCA the other radios decrement their counters at this slot boundary too, before they sense the
 	// transmission.
 	c.elapsedSlots++
-	return c.spec.Preamble + longest*8e9/c.spec.Rate + blockAckTime
+	return c.spec.Preamble + longest + blockAckTime
+}
+
+// fillAggregate selects the packets of the radio's next transmission from a queue, and returns their size.
+func (r *radio[P]) fillAggregate(q *packetQueue[P]) (bytes int64) {
+	for r.aggregateSpan = 0; r.aggregateSpan < min(q.Len(), MaxAggregate); r.aggregateSpan++ {
+		p := q.At(r.aggregateSpan)
+		if p.hasArrived {
+			continue
+		}
+		size := p.packet.Seal() + frameOverhead
+		if bytes > 0 && bytes+size > q.station.maxBytes {
+			break
+		}
+		bytes += size
+	}
+	return bytes
 }
 
 // endTransmission completes the aggregate of a sole sender. Senders that collided keep their packets.
 func (c *Channel[P]) endTransmission() {
+	if len(c.senders) == 0 {
+		return
+	}
+	c.slowest.airtime += c.counters.Airtime - c.stationsAirtime
+	c.stationsAirtime = c.counters.Airtime
+	arrivals := 0
+	if len(c.senders) == 1 {
+		arrivals = c.receiveAggregate(c.senders[0])
+	}
 	for _, r := range c.senders {
-		if len(c.senders) > 1 {
+		if arrivals == 0 {
 			r.contentionWindow = min(2*r.contentionWindow, maxWindow)
 		} else {
 			r.contentionWindow = minWindow
-			c.dequeue(r)
 		}
 		if c.backOff(r, c.elapsedSlots); r.queues.Len() > 0 {
 			c.contenders.Push(r.backoffEndSlot, r)
@@ -281,10 +333,40 @@ func (c *Channel[P]) endTransmission() {
 	c.senders = c.senders[:0]
 }
 
-func (c *Channel[P]) dequeue(r *radio[P]) {
+// receiveAggregate draws the frame errors of a radio's transmission, and returns the number of packets that arrive.
+func (c *Channel[P]) receiveAggregate(r *radio[P]) (arrivals int) {
+	_, q := r.queues.Min()
+	for i := range r.aggregateSpan {
+		if p := q.At(i); !p.hasArrived && !c.drawFrameError(q.station) {
+			p.hasArrived = true
+			arrivals++
+		}
+	}
+	if arrivals > 0 {
+		c.counters.Aggregates++
+		c.counters.Packets += int64(arrivals)
+	}
+	if q.At(0).hasArrived {
+		c.release(r)
+	}
+	return arrivals
+}
+
+// drawFrameError reports whether a station's next frame is lost. The draws use negative ids below the neighbours' id,
+// so that they disturb no backoff.
+func (c *Channel[P]) drawFrameError(s *Station[P]) bool {
+	if s.spec.ErrorsPPM == 0 {
+		return false
+	}
+	s.errorDrawCount++
+	return c.random(-1-s.radio.id, s.errorDrawCount)%1_000_000 < uint64(s.spec.ErrorsPPM)
+}
+
+// release passes the packets of a radio's first queue to the receiver, up to the first one that has not arrived.
+func (c *Channel[P]) release(r *radio[P]) {
 	q := r.queues.Pop()
 	c.aggregateBytes, c.aggregateAirtime, c.chargedAirtime = 0, c.counters.Airtime-c.chargedAirtime, c.counters.Airtime
-	for range r.aggregateLen {
+	for q.Len() > 0 && q.At(0).hasArrived {
 		p := q.Pop().packet
 		c.aggregateBytes += p.Seal() + frameOverhead
 		if r == &c.accessPoint {
@@ -295,8 +377,6 @@ func (c *Channel[P]) dequeue(r *radio[P]) {
 	if q.Len() > 0 {
 		r.queues.Push(q.At(0).enqueueSeq, q)
 	}
-	c.counters.Aggregates++
-	c.counters.Packets += int64(r.aggregateLen)
 }
 
 // accountAirtime attributes the time since the last call to the current state.
@@ -325,11 +405,11 @@ func (c *Channel[P]) AirtimeOf(p P) int64 {
 	return c.aggregateAirtime * (p.Seal() + frameOverhead) / c.aggregateBytes
 }
 
-// FullAggregate returns the number of packets of a size in a full aggregate, and the mean time that a sole sender needs
-// for it.
-func (c *Channel[P]) FullAggregate(packetBytes int64) (packets, duration int64) {
+// FullAggregate returns the number of packets of a size in a full aggregate at a bit rate, and the mean time that a sole
+// sender needs for it.
+func (c *Channel[P]) FullAggregate(packetBytes, rate int64) (packets, duration int64) {
 	size := packetBytes + frameOverhead
-	packets = min(max(c.maxBytes/size, 1), MaxAggregate)
+	packets = min(max(c.maxBytes(rate)/size, 1), MaxAggregate)
 	access := aifs + (minWindow-1)*slotTime/2 + c.spec.Preamble + blockAckTime
-	return packets, c.scaledDuration(access + packets*size*8e9/c.spec.Rate)
+	return packets, c.scaledDuration(access + packets*size*8e9/rate)
 }

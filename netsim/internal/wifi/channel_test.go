@@ -47,6 +47,8 @@ func newDriver(spec topology.Channel, random func(int32, uint64) uint64) *channe
 	return d
 }
 
+func (d *channelDriver) AddStation() *Station[*packet] { return d.Channel.AddStation(topology.Radio{}) }
+
 func constantRandom(v uint64) func(int32, uint64) uint64 {
 	return func(int32, uint64) uint64 { return v }
 }
