@@ -116,7 +116,7 @@ func airtime(c *topology.Channel, transmissions, bytes int64) time.Duration {
 func channelDelays(s *scenario.Scenario, t *topology.Topology, size int64) (replica, client time.Duration) {
 	n, hosts, active := int64(s.N), int64(s.ClientHosts), s.ActiveClients()
 	for i := range t.Channels {
-		c := &t.Channels[i]
+		c := equivalentChannel(s, t, i)
 		replicas := int64(countStations(t, i, t.Replicas, s.N))
 		radios := int64(countStations(t, i, clientPlaces(s, t), s.ClientHosts))
 		// A message crosses the channel once if its sender is on the channel, and once if its receiver is.
@@ -159,8 +159,8 @@ func estimateChannelDelays(s *scenario.Scenario, t *topology.Topology) (latency,
 		radios := int64(countStations(t, i, clientPlaces(s, t), s.ClientHosts))
 		// Count the channel crossings for one all-to-all round of votes and for the replies to the clients.
 		hops := int64(s.N) * (2*replicas + radios)
-		latency = max(latency, airtime(&t.Channels[i], hops, hops*packetOverheadBytes))
-		interval = max(interval, airtime(&t.Channels[i], 0, 2*replicas*signedTransactionBytes+radios*signedTransactionBytes/int64(s.ClientHosts)))
+		latency = max(latency, airtime(equivalentChannel(s, t, i), hops, hops*packetOverheadBytes))
+		interval = max(interval, airtime(fastestChannel(t, i), 0, 2*replicas*signedTransactionBytes+radios*signedTransactionBytes/int64(s.ClientHosts)))
 	}
 	return latency, interval
 }

@@ -12,5 +12,8 @@
 // tolerates conditions that are worse than expected. If no protocol fits, the advice is the smallest relaxation of the
 // requirements that makes one fit.
 //
+// If the machines' Wi-Fi radios differ, all protocols run with the best radio at replica 0, the next at replica 1, and
+// so on.
+//
 // The advice applies to one cluster, load and latency limit.
 package choose

@@ -31,6 +31,8 @@ type Candidate struct {
 	N int
 	// Options holds the candidate's protocol options in scenario syntax. Timeouts are derived as in any scenario.
 	Options map[string]string
+	// Boards, if set, holds the place of each machine, starting with replica 0. It is set if their radios differ.
+	Boards []string
 }
 
 // Unfit is a protocol that the cluster cannot run, whatever the load.
@@ -78,6 +80,9 @@ func CandidatesAt(n *Need, r *protocols.Registry, top *topology.Topology) ([]Can
 				in = append(in, Candidate{Name: name + " " + askAllOption, Entry: e, N: replicas, Options: map[string]string{askAllOption: "true"}})
 			}
 		}
+	}
+	for i := range in {
+		in[i].Boards = orderBoards(top, n.Nodes)
 	}
 	return in, out, nil
 }
@@ -154,6 +159,9 @@ func suiteFile(n *Need, candidates []Candidate) map[string]any {
 		write = siteSuite
 	}
 	file := write(n, candidates)
+	if boards := candidates[0].Boards; boards != nil {
+		file["base"].(m)["replica_sites"] = boards
+	}
 	if n.Tune {
 		file["tune"] = m{
 			"objective": "latency_p99", "by": []string{"variant"}, "where": m{"run": ""},
@@ -247,6 +255,9 @@ func Cluster(n *Need, c *Candidate) ([]byte, error) {
 	makePathsAbsolute(s)
 	if n.Sites != nil {
 		s["sites"] = n.Sites
+	}
+	if c.Boards != nil {
+		s["replica_sites"] = c.Boards
 	}
 	if len(c.Options) > 0 {
 		s["options"] = c.Options

@@ -16,6 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -306,7 +307,7 @@ func shapingTopology(s *scenario.Scenario, apart bool) ([]byte, error) {
 		return nil, err
 	}
 	if err := node.CheckTopology(t); err != nil {
-		return nil, err
+		return nil, exit.Wrap(exit.Usage, err)
 	}
 	// With portals, skip the check below. Its remedy, "client_hosts: 1", would change the scenario's number of wireless
 	// client hosts. The drawback is that client hosts without separate identities are all placed at the topology's first

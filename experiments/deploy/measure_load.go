@@ -58,6 +58,7 @@ func checkFixedSettings(a, b *scenario.Scenario) error {
 		{"clients", a.Clients == b.Clients},
 		{"topology", a.Topology == b.Topology},
 		{b.SiteKey(), b.SiteKey() == ""}, // the placement is fixed by the cluster's topology file
+		{"wifi", b.WiFi == nil},
 		{"workload.app", a.Workload.App == b.Workload.App},
 	} {
 		if !k.same {

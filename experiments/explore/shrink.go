@@ -154,7 +154,7 @@ func (sh *shrinker) shrinkNetwork() bool {
 		func(s *scenario.Scenario) bool { was := s.Costs; s.Costs = "none"; return was != "none" },
 		func(s *scenario.Scenario) bool {
 			was := s.Topology
-			s.Topology, s.Sites, s.ReplicaSites, s.Uplink = "lan", nil, nil, nil
+			s.Topology, s.Sites, s.ReplicaSites, s.Uplink, s.WiFi = "lan", nil, nil, nil, nil
 			return was != "lan"
 		},
 		func(s *scenario.Scenario) bool {

@@ -10,8 +10,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // axisTitles maps scenario keys to readable axis titles.
@@ -22,6 +24,12 @@ var axisTitles = map[string]string{
 	"gossip.updates":     "Updates per round",
 	"gossip.free_riders": "Free riders (%)",
 	"loss":               "Messages lost (%)",
+	"wifi.rate":          "Wi-Fi rate",
+	"wifi.errors":        "Frame errors (%)",
+	"wifi.neighbours":    "Airtime of neighbours (%)",
+	"wifi.far.rate":      "Rate of the far radio",
+	"wifi.far.errors":    "Frame errors of the far radio (%)",
+	"wifi.far.replicas":  "Far replica",
 	"n":                  "Replicas n",
 	"f":                  "Tolerated faults f",
 }
@@ -31,7 +39,28 @@ func axisTitle(path string) string {
 	if title := axisTitles[path]; title != "" {
 		return title
 	}
-	return upperFirst(strings.ReplaceAll(path[strings.LastIndexByte(path, '.')+1:], "_", " "))
+	return upperFirst(strings.NewReplacer("_", " ", ".", " ").Replace(display.AxisName(path)))
+}
+
+// parseAxisValue returns the number of an axis value, and its unit if the value has been converted to that unit.
+func parseAxisValue(text string) (number float64, unit string, err error) {
+	var rate strict.BitRate
+	if strings.HasSuffix(text, "bit/s") && rate.ParseScalar(text) == nil {
+		return float64(rate) / 1e6, "Mbit/s", nil
+	}
+	digits, _, _ := strings.Cut(strings.TrimSuffix(text, "%"), " ")
+	if number, err = strconv.ParseFloat(digits, 64); err == nil {
+		return number, "", nil
+	}
+	var duration strict.Duration
+	var size strict.Bytes
+	switch {
+	case duration.ParseScalar(text) == nil:
+		return float64(duration) / 1e6, "ms", nil
+	case size.ParseScalar(text) == nil:
+		return float64(size) / 1024, "KiB", nil
+	}
+	return 0, "", err
 }
 
 // plotAgainstAxis draws a metric against an axis whose values are numbers.
@@ -42,8 +71,10 @@ func (b *builder) plotAgainstAxis() ([]Panel, error) {
 	}
 	p := Panel{X: Axis{Label: axisTitle(b.spec.X)}, Y: Axis{Label: m.Axis()}}
 	at := func(g *stats.Group) (float64, error) {
-		text, _, _ := strings.Cut(strings.TrimSuffix(g.Value(b.spec.X), "%"), " ")
-		v, err := strconv.ParseFloat(text, 64)
+		v, unit, err := parseAxisValue(g.Value(b.spec.X))
+		if unit != "" {
+			p.X.Label = axisTitle(b.spec.X) + " (" + unit + ")"
+		}
 		if err != nil {
 			err = fmt.Errorf("%s of %s is %q, which is not a number; choose a numeric axis, and cells that have it", b.spec.X, g.Label(), g.Value(b.spec.X))
 		}

@@ -24,7 +24,7 @@ func (b *builder) plotScorecard() ([]Panel, error) {
 	cards := stats.SuiteScorecards(b.data.Catalog, &only, b.groups)
 	b.notes = append(b.notes, "Higher is better. The peak, the lowest median latency, and cost and energy at the peak are "+
 		"relative to the best, at the smallest size. Scalability is the share of the peak that the largest size keeps, "+
-		"and security the share of goodput or outcomes that the worst attack leaves.")
+		"and security the share of goodput or outcomes that the worst attack leaves. Energy omits radios and devices.")
 	if len(cards) == 0 {
 		b.leaveOut("a comparable run without faults is missing", b.groups...)
 		return []Panel{b.scorePanel(stats.Card{})}, nil

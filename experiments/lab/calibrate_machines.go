@@ -52,6 +52,8 @@ type calibratedMachine struct {
 	SyncMS   float64 `json:"sync_ms"`
 	UpMbps   float64 `json:"up_mbps"`
 	DownMbps float64 `json:"down_mbps"`
+	// WiFiMbps is the physical bit rate that the system reports, if any.
+	WiFiMbps float64 `json:"wifi_mbps,omitempty"`
 	// Round-trip times from the controller: the median on an active link, and the median and maximum on an idle link.
 	RTTMS        float64 `json:"rtt_ms"`
 	IdleRTTMS    float64 `json:"idle_rtt_ms"`
@@ -222,7 +224,7 @@ func (o *CalibrateOptions) measureMachines(ctx context.Context, w IO, machines [
 		c.Machines = append(c.Machines, calibratedMachine{
 			Name: b.Name, CPU: b.Profile.Host.CPU, Cores: b.Profile.Cores,
 			VerifyMS: 1e3 * b.Verify().Seconds(), SyncMS: 1e3 * b.Sync().Seconds(),
-			UpMbps: up / 1e6, DownMbps: down / 1e6,
+			UpMbps: up / 1e6, DownMbps: down / 1e6, WiFiMbps: measured.BitRate(i) / 1e6,
 			RTTMS: 1e3 * active.Seconds(), IdleRTTMS: 1e3 * idle.Seconds(), MaxIdleRTTMS: 1e3 * maxIdle.Seconds(),
 		})
 	}
@@ -253,6 +255,16 @@ func (c *calibration) print(out io.Writer) error {
 	}
 	header := []string{
 		"machine", "cores", "verify, ms", "sync, ms", "up, Mbit/s", "down, Mbit/s", "RTT, ms", "idle RTT", "idle max",
+	}
+	if slices.ContainsFunc(c.Machines, func(m calibratedMachine) bool { return m.WiFiMbps > 0 }) {
+		header = append(header, "Wi-Fi, Mbit/s")
+		for i, m := range c.Machines {
+			rate := "-"
+			if m.WiFiMbps > 0 {
+				rate = fmt.Sprintf("%.1f", m.WiFiMbps)
+			}
+			machines[i] = append(machines[i], rate)
+		}
 	}
 	if err := sweep.WriteTable(out, header, machines); err != nil {
 		return err

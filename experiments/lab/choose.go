@@ -58,7 +58,12 @@ type chooseOutput struct {
 	Site    *choose.SiteAdvice `json:"site,omitempty"`
 	Command string             `json:"command,omitempty"`
 
-	faultNote string // see sweep.Report.FaultNote
+	// Boards is set if the machines' radios differ.
+	Boards []advisedBoard `json:"boards,omitempty"`
+
+	// hasRadioSettings is set if local processes cannot emulate the topology.
+	hasRadioSettings bool
+	faultNote        string // see sweep.Report.FaultNote
 }
 
 type candidate struct {
@@ -96,7 +101,7 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
-	c := chooseOutput{Need: need}
+	c := chooseOutput{Need: need, hasRadioSettings: top.HasRadioSettings()}
 	for _, u := range out {
 		c.Unfit = append(c.Unfit, unfitProtocol(u))
 	}
@@ -155,6 +160,7 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 		return c.print(w, advice, exit.Errorf(exit.Liveness, "no protocol meets all requirements; %s", advice.Change))
 	}
 	c.Protocol, c.Why = advice.Best.Name, advice.Why
+	c.Boards = adviseBoards(top, &advice.Best.Candidate, need.Portals)
 	if text, err = choose.Cluster(need, c.withTunedOptions(advice.Best.Candidate)); err != nil {
 		return err
 	}
@@ -252,6 +258,7 @@ func (c *chooseOutput) print(w IO, a *choose.Advice, verdict error) error {
 		if err := sweep.WriteTable(w.Out, []string{"protocol", "replicas", "p50 ms", "p99 ms", load, "leader crash", "USD/million", "J/op", "CPU ms/op", "verdict"}, rows); err != nil {
 			return err
 		}
+		fmt.Fprintln(w.Out, "J/op omits radios and devices")
 	}
 	if a != nil && slices.ContainsFunc(a.All, func(m *choose.Measured) bool { return m.Options[edge.Name] != "" }) {
 		fmt.Fprintln(w.Out, "(edge): with options.edge=true, which departs from the published protocol to save airtime")
@@ -272,9 +279,14 @@ func (c *chooseOutput) print(w IO, a *choose.Advice, verdict error) error {
 		fmt.Fprintln(w.Out, "repeat:", c.Command)
 	}
 	if c.Protocol != "" {
-		fmt.Fprintf(w.Out, "\n%s: %s; %s\nresults  %s\nreport   %s\nstart    edgebft cluster up --scenario %s\n", c.Protocol, a.Best.Verdict(), c.Why, c.Results, filepath.Join(c.Results, "report.html"), c.Cluster)
-		if c.Command != "" { // only set for a site with devices
-			fmt.Fprintf(w.Out, "deploy   edgebft cluster init DIR --scenario %s --hosts HOST,...\n", c.Cluster)
+		fmt.Fprintf(w.Out, "\n%s: %s; %s\n", c.Protocol, a.Best.Verdict(), c.Why)
+		printBoards(w.Out, c.Boards)
+		fmt.Fprintf(w.Out, "results  %s\nreport   %s\n", c.Results, filepath.Join(c.Results, "report.html"))
+		if !c.hasRadioSettings {
+			fmt.Fprintf(w.Out, "start    edgebft cluster up --scenario %s\n", c.Cluster)
+		}
+		if c.Site != nil || c.hasRadioSettings {
+			fmt.Fprintf(w.Out, "deploy   edgebft cluster init DIR --scenario %s --hosts %s\n", c.Cluster, hostsArgument(c.Boards))
 		}
 	}
 	return verdict

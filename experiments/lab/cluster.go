@@ -141,6 +141,7 @@ func ClusterInit(w IO, o ClusterOptions) error {
 			keep = append(keep, key+"="+derived[key])
 		}
 		s.Document().Delete("uplink")
+		s.Document().Delete("wifi")
 		if s, err = s.Clone(keep...); err == nil {
 			err = s.Resolve(c)
 		}

@@ -110,6 +110,9 @@ func printResult(w IO, r *result.Result) error {
 	if err := writeLayers(w.Out, r.Layers); err != nil {
 		return err
 	}
+	if err := writeRadios(w.Out, r.Radios); err != nil {
+		return err
+	}
 	return writeTraffic(w.Out, r.Traffic)
 }
 
@@ -214,7 +217,7 @@ func priceRows(c *result.Cost) [][]string {
 	}
 	var rows [][]string
 	if c.EnergyJPerReq != nil {
-		rows = append(rows, []string{"energy per transaction", formatShort(c.EnergyJPerReq) + " J"})
+		rows = append(rows, []string{"energy per transaction", formatShort(c.EnergyJPerReq) + " J, without radios and devices"})
 	}
 	million := func(d result.Dollars) string { return fmt.Sprintf("%.4g", d.Float()*1e6) }
 	p := c.CPCTParts

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
@@ -42,6 +43,8 @@ func bottleneckRows(b *result.Bottleneck) [][]string {
 		verdict = "none confirmed: no doubled resource raises goodput by a quarter"
 	case "clients":
 		verdict += ": the cluster can serve more load"
+	case display.SlowRadio:
+		verdict = "the slow radio at " + b.Reruns[0].Change + ", confirmed by a rerun"
 	}
 	rows := [][]string{{"bottleneck", verdict}}
 	for _, r := range b.Reruns {
@@ -49,7 +52,11 @@ func bottleneckRows(b *result.Bottleneck) [][]string {
 		if r.Error == "" {
 			effect = fmt.Sprintf("%.2f times the goodput, mean %s ms", r.GoodputRatio.Float(), formatShort(r.MeanLatencyMS))
 		}
-		rows = append(rows, []string{r.Resource + " doubled", effect + " (" + r.Change + ")"})
+		name, change := r.Resource+" doubled", r.Change
+		if r.Resource == display.SlowRadio {
+			name, change = "slow radio replaced", "the channel's best radio at "+r.Change
+		}
+		rows = append(rows, []string{name, effect + " (" + change + ")"})
 	}
 	return rows
 }
@@ -74,6 +81,28 @@ func writeLayers(w io.Writer, layers []result.Layer) error {
 	}
 	fmt.Fprintln(w)
 	return sweep.WriteTable(w, header, rows)
+}
+
+// writeRadios prints the share of the window that each place has used on its Wi-Fi channel.
+func writeRadios(w io.Writer, radios []result.Radio) error {
+	if len(radios) == 0 {
+		return nil
+	}
+	var rows [][]string
+	for _, r := range radios {
+		replicas := "-"
+		if len(r.Replicas) > 0 {
+			replicas = formatReplicaNumbers(r.Replicas)
+		}
+		percent := 100 * r.Airtime.Float()
+		rows = append(rows, []string{
+			r.Place, replicas, fmt.Sprint(r.Stations), fmt.Sprintf("%g", r.RateMbit.Float()),
+			fmt.Sprintf("%g %%", float64(r.Errors)/1e4), fmt.Sprintf("%.0f %%", percent),
+			fmt.Sprintf("%.1f %%", percent/float64(r.Stations)),
+		})
+	}
+	fmt.Fprintln(w)
+	return sweep.WriteTable(w, []string{"place", "replicas", "radios", "Mbit/s", "errors", "airtime", "per radio"}, rows)
 }
 
 // writeTraffic prints the cost of each message type, with its airtime if there is a shared channel.

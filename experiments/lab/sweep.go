@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/heap"
 	"github.com/edgebft/edgebft/experiments/internal/runner"
 	"github.com/edgebft/edgebft/experiments/internal/steady"
+	"github.com/edgebft/edgebft/experiments/internal/topofile"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -26,6 +27,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/experiments/sweep"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/system/platform"
 
 	"github.com/anacrolix/chansync"
@@ -109,10 +111,25 @@ func parallelJobCount(cells []*suite.Cell, jobs int) (int, error) {
 	if err := platform.Require(platform.Replicas, "mode "+cells[real].Scenario.Mode); err != nil {
 		return 0, exit.Wrap(exit.Usage, err)
 	}
+	for _, c := range cells {
+		if err := checkRadiosCanBeEmulated(c.Scenario); err != nil {
+			return 0, exit.Wrap(exit.Usage, err)
+		}
+	}
 	if jobs > 1 {
 		return 0, exit.Errorf(exit.Usage, "--jobs is %d, but cells of mode %s are measured one at a time; omit the flag", jobs, cells[real].Scenario.Mode)
 	}
 	return 1, nil
+}
+
+// checkRadiosCanBeEmulated rejects radio settings between local processes before any cell runs. Resolving a scenario
+// cannot do that, because edgebft cluster init --hosts accepts the same scenario.
+func checkRadiosCanBeEmulated(s *scenario.Scenario) error {
+	t, err := topofile.LoadShared(s.Topology, s.EffectiveTopology())
+	if err != nil || s.Mode != scenario.Local || !t.HasRadioSettings() {
+		return nil // Resolve has reported any error
+	}
+	return cluster.CheckTopology(t)
 }
 
 // Sweep runs a suite's cells that have no recorded result yet, prints the table, draws the figures and writes the

@@ -219,7 +219,7 @@ func tuningTable(tuning *suite.Tuning) table {
 
 func costTable(groups []*stats.Group) table {
 	names := []string{"msgs_per_req", "bytes_per_req", "mac_ops_per_req", "sign_per_req", "verify_per_req", "cpu_ms_per_req", "energy_j_per_req", "cpct_usd"}
-	t := table{Title: "Cost of a request", Note: "A dash is unknown: no CPU profile, energy model or prices, or no request was answered.", Closed: true, Header: []string{"configuration"}}
+	t := table{Title: "Cost of a request", Note: "A dash is unknown: no CPU profile, energy model or prices, or no request was answered. Energy omits radios and devices.", Closed: true, Header: []string{"configuration"}}
 	var ms []stats.Metric
 	for _, n := range names {
 		m, err := stats.FindMetric(n)

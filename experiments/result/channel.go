@@ -13,7 +13,18 @@ type Channel struct {
 	AirtimeMSPerReq     *Fixed `json:"airtime_ms_per_req" doc:"busy time without neighbours, per committed request of all clients; null if none was committed"`
 	PacketsPerAggregate Fixed  `json:"packets_per_aggregate" doc:"mean number of packets in a transmission; a busy channel can carry more if this number grows"`
 	Dropped             int64  `json:"dropped_packets" doc:"packets that found the queue of the access point full"`
-	LimitTPS            Fixed  `json:"limit_tps,omitempty" doc:"marketplace transactions per second that the channel would carry if each reached every replica once, in full aggregates, with one reply"`
+	LimitTPS            Fixed  `json:"limit_tps,omitempty" doc:"marketplace transactions per second that the channel would carry if each reached every replica once, in full aggregates at each radio's rate, with one reply"`
+}
+
+// Radio describes the hosts of one place on a Wi-Fi channel.
+type Radio struct {
+	Place    string `json:"place"`
+	Channel  string `json:"channel"`
+	Stations int    `json:"stations" doc:"hosts at the place"`
+	Replicas []int  `json:"replicas,omitempty" doc:"ids of the replicas among them"`
+	RateMbit Fixed  `json:"rate_mbit" doc:"physical bit rate between each host and the access point"`
+	Errors   Fixed  `json:"errors" doc:"share of the frames that are lost and repeated; from 0 to 1"`
+	Airtime  Fixed  `json:"airtime" doc:"share of the window spent on packets from and to these hosts, with contention; a collision counts for its longest transmission"`
 }
 
 // ChannelLimit returns the lowest LimitTPS of the channels, or 0 if no channel has a limit.

@@ -14,13 +14,13 @@ type LatencyBreakdown struct {
 // Bottleneck is the outcome of repeating a run several times, each time with a different resource doubled.
 type Bottleneck struct {
 	Resource string  `json:"resource,omitempty" doc:"the resource of the first rerun, if that raised goodput by at least a quarter; otherwise absent"`
-	Reruns   []Rerun `json:"reruns" doc:"one rerun for each resource that the scenario has, the highest goodput first"`
+	Reruns   []Rerun `json:"reruns" doc:"one rerun for each resource that the scenario has, the highest goodput first; slow-radio precedes channel if it raised goodput by a quarter"`
 }
 
 // Rerun is a run with one resource doubled.
 type Rerun struct {
-	Resource      string `json:"resource" doc:"cpu, disk, link, channel, site-uplink, window or clients"`
-	Change        string `json:"change" doc:"what was doubled"`
+	Resource      string `json:"resource" doc:"cpu, disk, link, channel, slow-radio, site-uplink, window or clients"`
+	Change        string `json:"change" doc:"what was doubled; for slow-radio, the places that got the best radio of their channel"`
 	GoodputTPS    Fixed  `json:"goodput_tps"`
 	GoodputRatio  Fixed  `json:"goodput_ratio" doc:"goodput divided by the goodput of the original run"`
 	MeanLatencyMS Millis `json:"mean_latency_ms" null:"no request"`

@@ -95,6 +95,7 @@ type Result struct {
 	Contention *Contention `json:"contention,omitempty" doc:"contention between requests of different clients"`
 
 	Channels []Channel `json:"channels,omitempty" doc:"use of the shared channels of the topology in the window; simulator only"`
+	Radios   []Radio   `json:"radios,omitempty" doc:"use of the Wi-Fi channels by place; simulator only"`
 	Uplinks  []Uplink  `json:"uplinks,omitempty" doc:"use of the shared uplinks of the sites in the window; simulator only"`
 
 	Gossip *Gossip `json:"gossip,omitempty" doc:"dissemination of content to members outside the committee"`
@@ -275,7 +276,7 @@ type Cost struct {
 	VerifyPerReq           Fixed    `json:"verify_per_req" null:"no request was answered"`
 	CPUMSPerReq            *Fixed   `json:"cpu_ms_per_req" doc:"CPU time of replicas and gateways"`
 	CPUBusiestCores        *Fixed   `json:"cpu_busiest_cores,omitempty" doc:"CPU time of the busiest replica per second of the window: 1 is one core"`
-	EnergyJPerReq          *Fixed   `json:"energy_j_per_req" doc:"energy of the machines of replicas and gateways, idle ones included"`
+	EnergyJPerReq          *Fixed   `json:"energy_j_per_req" doc:"energy of the machines of replicas and gateways, idle ones included; omits their radios and the devices"`
 	CPCTUSD                *Dollars `json:"cpct_usd" doc:"cost per confirmed transaction, in US dollars"`
 	CPCTParts              *CPCT    `json:"cpct_parts,omitempty" doc:"parts of it"`
 }

@@ -3,11 +3,9 @@
 package run
 
 import (
-	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/netsim/topology"
 )
 
 // reportChannels reports the use of the shared channels between two counter readings.
@@ -24,7 +22,7 @@ func (x *run) reportChannels(r *result.Result, from, to counters) {
 			Collisions:          result.FixedRatio(b.Collided-a.Collided, window),
 			PacketsPerAggregate: result.FixedRatio(b.Packets-a.Packets, max(b.Aggregates-a.Aggregates, 1)),
 			Dropped:             b.Dropped - a.Dropped,
-			LimitTPS:            x.channelMaxRate(&x.Topology.Channels[i], b.Capacity, to.payload),
+			LimitTPS:            x.channelMaxRate(&x.Topology.Channels[i], b.Capacity, to),
 		}
 		if x.Topology.Channels[i].Plain {
 			c.DeviceRadios = 0
@@ -33,8 +31,5 @@ func (x *run) reportChannels(r *result.Result, from, to counters) {
 			c.AirtimeMSPerReq = new(result.FixedRatio(airtime, r.Committed*int64(time.Millisecond)))
 		}
 		r.Channels = append(r.Channels, c)
-	}
-	if slices.ContainsFunc(x.Topology.Channels, func(c topology.Channel) bool { return !c.Plain }) {
-		r.Labels = append(r.Labels, "ideal shared Wi-Fi channel")
 	}
 }

@@ -47,6 +47,9 @@ func (x *run) resourceDoublings() []resourceDoubling {
 	hardware(x.Costs.Charged(), "disk", "disk speed", doubleDisk)
 	hardware(limited || shared, "link", "rate of each host's link", doubleLinks)
 	hardware(shared, "channel", "speed of the shared channels", doubleChannels)
+	if d := x.replaceSlowRadios(); d.description != "" {
+		list = append(list, d)
+	}
 	hardware(x.Topology.HasUplinks(), "site-uplink", "rate of the sites' shared uplinks", doubleUplinks)
 	for _, names := range inFlightOptionPatterns {
 		if d := x.doubleOptions(names); d.description != "" {
@@ -159,7 +162,10 @@ func doubleLoad(c *scenario.Catalog, s *scenario.Scenario) error {
 		return err
 	}
 	doubled.Window, doubled.Seed, doubled.ClientHosts = s.Window, s.Seed, s.ClientHosts
-	doubled.Clients, doubled.Workload.Rate = 2*s.Clients, 2*s.Workload.Rate
+	doubled.Clients, doubled.Radios = 2*s.Clients, 0
+	if doubled.Interval == 0 { // otherwise, the rate follows from the number of clients
+		doubled.Workload.Rate = 2 * s.Workload.Rate
+	}
 	for i := range doubled.Workload.Phases {
 		doubled.Workload.Phases[i].Clients *= 2
 	}

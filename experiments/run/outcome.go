@@ -36,6 +36,7 @@ type counters struct {
 	sentBytesByHost, receivedBytesByHost map[netsim.HostID]int64 // bytes on the link
 	busTimeByHost                        map[netsim.HostID]int64 // busy time of the Wi-Fi bus
 	channels                             []netsim.ChannelStats
+	radios                               []netsim.RadioStats
 	uplinks                              []netsim.UplinkStats
 	messageTypes                         []netsim.TypeStats
 	payload                              payloadTotals
@@ -52,7 +53,7 @@ func (x *run) readCounters() counters {
 	c := counters{
 		macsByReplica: make([]uint64, x.s.Machines()), cpuByReplica: make([]int64, x.s.Machines()), cpuByHost: perHost(),
 		syncTimeByHost: perHost(), sentBytesByHost: perHost(), receivedBytesByHost: perHost(),
-		busTimeByHost: perHost(), channels: st.Channels, uplinks: st.Uplinks, messageTypes: st.Types,
+		busTimeByHost: perHost(), channels: st.Channels, radios: st.Radios, uplinks: st.Uplinks, messageTypes: st.Types,
 	}
 	for _, l := range x.loads {
 		if !l.isByzantine {
@@ -191,6 +192,7 @@ func (x *run) measure(from, to counters) *result.Outcome {
 		r.Labels = append(r.Labels, "gateway mode "+s.Gateways.Mode)
 	}
 	x.reportChannels(r, from, to)
+	x.reportRadios(r, from, to)
 	x.reportUplinks(r, from, to)
 	r.Traffic, r.Layers = x.trafficByMessageType(r.Committed, from, to), trafficByLayer(from, to)
 	window := int64(s.Window.Measure)

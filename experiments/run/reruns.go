@@ -8,6 +8,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -40,6 +41,12 @@ func (x *run) confirmBottleneck(ctx context.Context, c *scenario.Catalog, r *res
 		b.Reruns = append(b.Reruns, rerun)
 	}
 	slices.SortStableFunc(b.Reruns, func(p, q result.Rerun) int { return cmp.Compare(q.GoodputTPS, p.GoodputTPS) })
+	// Doubling the channel speeds up the slow radios too. If replacing those alone suffices, they are the better answer.
+	i := slices.IndexFunc(b.Reruns, func(p result.Rerun) bool { return p.Resource == display.SlowRadio })
+	if i > 0 && b.Reruns[0].Resource == "channel" && b.Reruns[i].GoodputRatio >= minBottleneckSpeedup {
+		radio := b.Reruns[i]
+		b.Reruns = slices.Insert(slices.Delete(b.Reruns, i, i+1), 0, radio)
+	}
 	if best := b.Reruns[0]; best.GoodputRatio >= minBottleneckSpeedup {
 		b.Resource = best.Resource
 	}

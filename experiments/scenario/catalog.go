@@ -65,7 +65,7 @@ type Catalog struct {
 	// AddUplinks returns the topology file of a scenario that has an Uplink. If AddUplinks is nil, the scenario key
 	// "uplink" is rejected.
 	AddUplinks func(s *Scenario) ([]byte, error)
-	// Arrange applies a scenario's choice of sites and replica placement to its topology; see
+	// Arrange applies a scenario's choice of sites, replica placement and Wi-Fi settings to its topology; see
 	// [Scenario.EffectiveTopology]. If Arrange is nil, sites are not checked.
 	Arrange func(s *Scenario) (*File, error)
 	// Check, if not nil, applies the caller's own checks to a scenario that has passed all other checks. The callback

@@ -82,6 +82,8 @@ type Scenario struct {
 	// Uplink is not hashed, because the TopologyFile generated from it is hashed instead.
 	Uplink *Uplink `key:"uplink" later:"1" hash:"-" doc:"uplink of each site, shared by its hosts; none if left out"`
 
+	WiFi *WiFi `key:"wifi" later:"1" doc:"changes to the topology's Wi-Fi channels and radios; none if left out"`
+
 	NIC NIC `key:"nic" later:"1" doc:"how network cards treat messages of several packets"`
 
 	Costs  string `key:"costs" doc:"name or file of the CPU cost profile of replicas; topology for the profiles that the topology names for its places, which is the default if it names any; none for a network-only model"`

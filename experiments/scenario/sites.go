@@ -4,6 +4,7 @@ package scenario
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/edgebft/edgebft/internal/format/strict"
@@ -16,25 +17,29 @@ const Grouped = "grouped"
 type Sites []string
 
 // DecodeNode implements strict.NodeDecoder.
-func (s *Sites) DecodeNode(v *strict.Value) error {
-	var names []string
+func (s *Sites) DecodeNode(v *strict.Value) (err error) {
+	*s, err = decodeList(v)
+	if slices.Contains(*s, "") {
+		return v.Errorf("the name of a site is empty; remove the extra comma")
+	}
+	return err
+}
+
+// decodeList returns the trimmed entries of a list or of a comma-separated string.
+func decodeList(v *strict.Value) (entries []string, _ error) {
 	if v.IsList() {
-		if err := v.Decode(&names); err != nil {
-			return err
+		if err := v.Decode(&entries); err != nil {
+			return nil, err
 		}
 	} else if text, err := v.Text(); err != nil {
-		return err
+		return nil, err
 	} else {
-		names = strings.Split(text, ",")
+		entries = strings.Split(text, ",")
 	}
-	*s = nil
-	for _, name := range names {
-		if name = strings.TrimSpace(name); name == "" {
-			return v.Errorf("the name of a site is empty; remove the extra comma")
-		}
-		*s = append(*s, name)
+	for i := range entries {
+		entries[i] = strings.TrimSpace(entries[i])
 	}
-	return nil
+	return entries, nil
 }
 
 // JSONSchema implements strict.Schematic.
@@ -57,7 +62,7 @@ func (s *Scenario) SiteKey() string {
 }
 
 // EffectiveTopology returns the topology file that a resolved scenario runs on, with its sites rearranged (see
-// [Scenario.SiteKey]). It returns nil for an unchanged embedded topology. Stored results contain TopologyFile instead,
+// [Scenario.SiteKey]) and its Wi-Fi settings applied. It returns nil for an unchanged embedded topology. Stored results contain TopologyFile instead,
 // because that file does not depend on n.
 func (s *Scenario) EffectiveTopology() *File { return cmp.Or(s.arrangedTopology, s.TopologyFile) }
 
@@ -66,7 +71,8 @@ func (s *Scenario) resolveSites(c *Catalog) (err error) {
 	switch key := s.SiteKey(); {
 	case key != "" && s.Mode == Cluster:
 		return s.doc.Errorf(key, "in mode cluster the order of the machines places the replicas; leave %s out", key)
-	case key != "" && c.Arrange != nil:
+	case s.Mode == Cluster && s.TopologyFile == nil: // WiFi describes the real network, which is not yet calibrated
+	case (key != "" || s.WiFi != nil) && c.Arrange != nil:
 		s.arrangedTopology, err = c.Arrange(s)
 	}
 	return err

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
@@ -217,7 +218,7 @@ func matchText(m suite.Match) string {
 		case key == "run" || key == "protocol" || key == suite.Variant:
 			parts = append(parts, m[key])
 		default:
-			parts = append(parts, fmt.Sprintf("%s = %s", key[strings.LastIndexByte(key, '.')+1:], m[key]))
+			parts = append(parts, fmt.Sprintf("%s = %s", display.AxisName(key), m[key]))
 		}
 	}
 	if len(parts) == 0 {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/store"
 )
@@ -262,6 +263,9 @@ func (m *measurement) limitingFactor() (cause, detail string) {
 	switch {
 	case m.median == 0:
 		return "", ""
+	case r.Bottleneck != nil && r.Bottleneck.Resource == display.SlowRadio && len(r.Bottleneck.Reruns) > 0:
+		detail = fmt.Sprintf(" (%.2f times the goodput with the best radio)", r.Bottleneck.Reruns[0].GoodputRatio.Float())
+		return "the bottleneck is the slow radio at " + r.Bottleneck.Reruns[0].Change, detail
 	case r.Bottleneck != nil && r.Bottleneck.Resource != "" && len(r.Bottleneck.Reruns) > 0:
 		detail = fmt.Sprintf(" (%.2f times the goodput when doubled)", r.Bottleneck.Reruns[0].GoodputRatio.Float())
 		return "the bottleneck is the " + strings.Replace(r.Bottleneck.Resource, "cpu", "CPU", 1), detail

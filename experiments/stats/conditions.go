@@ -152,7 +152,7 @@ func systemName(s setup, all []setup) string {
 	}
 	for _, a := range axes {
 		if a.Path != "protocol" && a.Path != scenario.EdgeKey {
-			parts = append(parts, lastPathSegment(a.Path)+"="+a.Value)
+			parts = append(parts, display.AxisName(a.Path)+"="+a.Value)
 		}
 	}
 	return display.WithEdge(strings.Join(parts, " "), s.Scenario.Edge())
@@ -160,9 +160,6 @@ func systemName(s setup, all []setup) string {
 
 // protocol is the name of the protocol or composition that ran.
 func (g *Group) protocol() string { return g.Records[0].Result.Protocol }
-
-// lastPathSegment returns the last part of a path.
-func lastPathSegment(path string) string { return path[strings.LastIndexByte(path, '.')+1:] }
 
 // conditionTitles returns a title for each set of conditions: its workload, topology, loop and mode, followed by the
 // keys that distinguish the set from other sets with the same title.

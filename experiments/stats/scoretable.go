@@ -51,6 +51,9 @@ func ScoreNote(cards []Card) string {
 	some := func(has func(Score) bool) bool {
 		return slices.ContainsFunc(cards, func(c Card) bool { return slices.ContainsFunc(c.Scores, has) })
 	}
+	if some(func(s Score) bool { return s.Energy > 0 }) {
+		note += " Energy omits radios and devices."
+	}
 	if some(func(s Score) bool { return s.peakAtMaxSize != nil }) {
 		note += " Scalability is the peak of the largest size over that of the smallest; where it names a load, a peak was not reached and it compares that load."
 	}

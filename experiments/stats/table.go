@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/workloads"
@@ -100,7 +101,7 @@ func coordinateColumns(groups []*Group) []column {
 	}
 	var out []column
 	for _, path := range paths {
-		out = append(out, column{lastPathSegment(path), func(g *Group) string { return g.Value(path) }})
+		out = append(out, column{display.AxisName(path), func(g *Group) string { return g.Value(path) }})
 	}
 	return append(out, column{"runs", func(g *Group) string { return strconv.Itoa(len(g.Records)) }})
 }

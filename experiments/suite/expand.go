@@ -62,15 +62,11 @@ func (c *Cell) Label() string {
 		parts = append(parts, c.Run)
 	}
 	for _, a := range c.Axes {
-		path := a.Path
-		if i := strings.LastIndexByte(path, '.'); i >= 0 {
-			path = path[i+1:]
-		}
 		if a.Path == "protocol" || a.Path == Variant {
 			parts = append(parts, a.Value)
 			continue
 		}
-		parts = append(parts, path+"="+a.Value)
+		parts = append(parts, display.AxisName(a.Path)+"="+a.Value)
 	}
 	if len(parts) == 0 {
 		parts = []string{c.Scenario.Protocol}

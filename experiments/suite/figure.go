@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
@@ -117,7 +118,7 @@ func ValueName(axis, value string) string {
 	case "protocol", Variant, "run", "topology":
 		return value
 	}
-	return axis[strings.LastIndexByte(axis, '.')+1:] + " = " + value
+	return display.AxisName(axis) + " = " + value
 }
 
 // barChartKinds are the figure kinds with bars, which need a categorical x axis and a linear y axis from zero.

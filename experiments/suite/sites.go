@@ -8,10 +8,10 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// siteCoordinate returns the label of an axis value that is a list of sites, such as "Paris+Tokyo". It returns "" for
+// siteCoordinate returns the label of an axis value that is a list of sites or replicas, such as "Paris+Tokyo". It returns "" for
 // any other value.
 func siteCoordinate(key string, value *yaml.Node) string {
-	if key != "sites" && key != "replica_sites" || value.Kind != yaml.SequenceNode {
+	if key != "sites" && key != "replica_sites" && key != "wifi.far.replicas" || value.Kind != yaml.SequenceNode {
 		return ""
 	}
 	var names []string

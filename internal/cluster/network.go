@@ -445,6 +445,10 @@ func CheckTopology(t *topology.Topology) error {
 		return fmt.Errorf("topology %s has shared uplinks, which separate processes cannot emulate; use mode sim, "+
 			"or mode cluster behind real or shaped uplinks", t.Name)
 	}
+	if t.HasRadioSettings() {
+		return fmt.Errorf("topology %s has radios with their own rate or frame errors, which shaped links between "+
+			"processes cannot emulate; use mode sim, or real machines without --topology", t.Name)
+	}
 	if len(t.Changes) > 0 {
 		return fmt.Errorf("topology %s has changes, which only the simulator applies during a run; remove changes, and use slow-link faults or edgebft cluster fault shape", t.Name)
 	}

@@ -51,6 +51,16 @@ func Series(name string) string {
 	return proper + name[len(first):]
 }
 
+// AxisName returns the short name of a scenario key, which is usually its last part. Wi-Fi keys keep two parts, because
+// "rate" and "replicas" alone would suggest the load and n.
+func AxisName(path string) string {
+	parts := strings.Split(path, ".")
+	if parts[0] == "wifi" && len(parts) > 1 {
+		return strings.Join(parts[len(parts)-2:], ".")
+	}
+	return parts[len(parts)-1]
+}
+
 // Title returns the display names of a comma-separated list of workloads, topologies and series. An item may also have
 // the form "WORKLOAD on TOPOLOGY".
 func Title(title string) string {

@@ -17,10 +17,16 @@ import (
 // maxListedReplicas is the maximum length of the list "replicas" in a topology file.
 const maxListedReplicas = 1024
 
-// Arrange rewrites the scenario's topology according to the scenario keys "sites", "replica_sites" and "placement" (see
-// Scenario.SiteKey). The result is an ordinary topology file, on which both the simulator and real processes run.
+// Arrange rewrites the scenario's topology according to the scenario keys "sites", "replica_sites", "placement" and "wifi". The result is an ordinary topology file, on which both the simulator and real processes run.
 func Arrange(s *scenario.Scenario) (*scenario.File, error) {
 	key := fmt.Sprintf("%s %q %q %s %d", contentKey(s.Topology, s.TopologyFile), s.Sites, s.ReplicaSites, s.Placement, s.N)
+	if s.WiFi != nil {
+		settings, err := strict.Canonical(s.WiFi)
+		if err != nil {
+			return nil, err
+		}
+		key += fmt.Sprint(string(settings), s.Machines(), s.Hosts)
+	}
 	return arrangementCache.get(key, func() (*scenario.File, error) { return arrange(s) })
 }
 
@@ -48,7 +54,11 @@ func arrange(s *scenario.Scenario) (*scenario.File, error) {
 		}
 	}
 	data, err := yaml.Marshal(doc.Root)
-	return scenario.NewFile(source.Path, "", data), err
+	arranged := scenario.NewFile(source.Path, "", data)
+	if err != nil || s.WiFi == nil {
+		return arranged, err
+	}
+	return applyWiFi(s, arranged)
 }
 
 // selectSites puts the replicas at the selected sites, and removes all hosts from the replica sites that are not
@@ -133,7 +143,7 @@ func FindPlaces(s *scenario.Scenario, key string, wanted []string, t *topology.T
 func setPlaces(doc *strict.Document, key string, t *topology.Topology, places []int) error {
 	list := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
 	for _, place := range places {
-		list.Content = append(list.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: t.Places[place].Name})
+		list.Content = append(list.Content, scalar(t.Places[place].Name))
 	}
 	return doc.SetNode(key, list, "")
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package topofile loads the topology file of a scenario, and rewrites it for the scenario's sites and uplinks.
+// Package topofile loads the topology file of a scenario, and rewrites it for the scenario's sites, radios and uplinks.
 package topofile
 
 import (

@@ -43,6 +43,7 @@ type Reply struct {
 	Error    string
 	Address  string
 	Wireless bool
+	BitRate  float64
 	RAMDisk  bool
 	Profile  []byte
 	Noisy    bool

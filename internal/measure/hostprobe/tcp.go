@@ -21,7 +21,7 @@ const (
 )
 
 // Ping is the request to measure round trips over TCP: Bytes in one direction and PongBytes back, with a pause before
-// each ping. It sets Reply.RTTs, and Reply.Wireless for the interface that it used.
+// each ping. It sets Reply.RTTs, and Reply.Wireless and Reply.BitRate for the interface that it used.
 type Ping struct {
 	To              string
 	Bytes           uint16
@@ -36,7 +36,10 @@ func (p *Probe) ping(ctx context.Context, q *Ping) (r Reply, err error) {
 		return r, err
 	}
 	if local, ok := c.LocalAddr().(*net.TCPAddr); ok {
-		r.Wireless = isWireless(interfaceOf(local.IP.String()))
+		device := interfaceOf(local.IP.String())
+		if r.Wireless = isWireless(device); r.Wireless {
+			r.BitRate = bitRate(ctx, device)
+		}
 	}
 	ping, pong := make([]byte, q.Bytes), make([]byte, PongBytes)
 	for start := time.Now(); len(r.RTTs) < MinPings || time.Since(start) < q.Duration; {

@@ -46,7 +46,11 @@ func (x *Model) Encode(name string) []byte {
 		if x.isOnChannel(host) {
 			channel = ", channel: shared"
 		}
-		line("  - {name: %[1]s, link: %[1]s%s}", place, channel)
+		radio, comment := x.formatRadio(host)
+		if host < len(m.boardHosts) && x.hasSlowBoard() { // edgebft choose then orders the boards
+			radio += fmt.Sprintf(", host: %q", m.boardHosts[host])
+		}
+		line("  - {name: %[1]s, link: %[1]s%s%s}%s", place, channel, radio, comment)
 	}
 	line("within: {%s} # between a board and its copies", x.pathRTTs[m.medianPath(false)].encode())
 	line("paths:\n  - {between: [controller, controller], %s}", rttQuantiles{}.encode())

@@ -140,11 +140,17 @@ func (x *Model) inferRates() {
 		x.ControllerShares = m.allHostsGoodput < m.totalRingGoodput+m.upRates[controller]/2
 	case WiFi:
 		x.ControllerShares = max(m.upRates[controller], m.downRates[controller]) < wiredHostGoodputRatio*m.totalRingGoodput
+		if x.hasSlowBoard() { // that board lowers the ring's goodput more than the controller's
+			x.ControllerShares = m.wireless[controller]
+		}
 	}
 	// The channel also carries one TCP acknowledgement for every two segments.
 	x.channelRate = x.lineRate(m.totalRingGoodput) + m.totalRingGoodput*x.wireBytes(0)/(2*segmentBytes)
 	for host := range controller + 1 {
 		limit := func(goodput float64) float64 {
+			if x.isSlowRadio(host) {
+				return 0
+			}
 			if (x.isOnChannel(host) || x.Sharing == WiFi) && goodput > slowHostRatio*m.totalRingGoodput {
 				return 0
 			}

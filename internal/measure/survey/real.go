@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"math"
+	"net"
 	"slices"
 	"time"
 
@@ -54,6 +55,7 @@ type realNetwork struct {
 	hosts           []Machine
 	controllerProbe *hostprobe.Probe
 	wireless        []bool
+	bitRates        []float64
 	maxRTT          time.Duration
 }
 
@@ -64,9 +66,11 @@ func MeasureNetwork(ctx context.Context, boards []Machine, progress func(string)
 	if err != nil {
 		return nil, err
 	}
-	m := &Measurements{wireless: n.wireless}
+	m := &Measurements{wireless: n.wireless, bitRates: n.bitRates}
 	for i, b := range boards {
 		m.boardNames = append(m.boardNames, b.Name)
+		host, _, _ := net.SplitHostPort(n.hosts[i].Address) // the probe has formatted this address
+		m.boardHosts = append(m.boardHosts, host)
 		if b.Local {
 			m.localBoards = append(m.localBoards, i)
 		}
@@ -89,7 +93,12 @@ func MeasureNetwork(ctx context.Context, boards []Machine, progress func(string)
 	if err := m.measureRates(ctx, n, progress); err != nil {
 		return nil, err
 	}
-	if m.wirelessBoardCount() > 0 || m.downRates[0] > maxGoodputForPacketTiming {
+	if m.wirelessBoardCount() > 0 {
+		// Read the bit rates again, because a radio finds its rate only under load.
+		_, err := n.ping(ctx, m.ringFlows(), shortPingBytes, pingPause)
+		return m, err
+	}
+	if m.downRates[0] > maxGoodputForPacketTiming {
 		return m, nil
 	}
 	progress("queue size and cost of small packets")
@@ -114,6 +123,7 @@ func connect(ctx context.Context, boards []Machine) (*realNetwork, error) {
 		hosts:           append(slices.Clone(boards), Machine{Name: controllerName, Do: own.Do}),
 		controllerProbe: own,
 		wireless:        make([]bool, len(boards)+1),
+		bitRates:        make([]float64, len(boards)+1),
 	}
 	requests := make(map[int]hostprobe.Request)
 	for i, b := range boards {
@@ -155,7 +165,8 @@ func (n *realNetwork) ping(ctx context.Context, flows []flow, bytes int, pause t
 	times := make([]rttQuantiles, len(flows))
 	for i, f := range flows {
 		times[i] = quantiles(replies[f.from].RTTs)
-		n.wireless[f.from], n.maxRTT = replies[f.from].Wireless, max(n.maxRTT, times[i].median)
+		n.wireless[f.from], n.bitRates[f.from] = replies[f.from].Wireless, replies[f.from].BitRate
+		n.maxRTT = max(n.maxRTT, times[i].median)
 	}
 	return times, nil
 }

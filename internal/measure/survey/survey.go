@@ -54,6 +54,8 @@ type Measurements struct {
 	boardNames         []string              // of the boards
 	localBoards        []int                 // the board on which the controller runs, if any
 	wireless           []bool                // by host
+	bitRates           []float64             // by host, as its system reports it; 0 if unknown
+	boardHosts         []string              // the boards' addresses without ports; may be empty
 	rtt                map[flow]rttQuantiles // for the flows of pingRounds
 	idleRTTs           [][]time.Duration     // round-trip times after a period of silence, by board
 	pairGoodputs       []float64             // goodput from each board to the next, measured separately
