@@ -35,8 +35,8 @@ func hopCosts(t *topology.Topology, channel int, places []int, hosts int) (mean,
 }
 
 // equivalentChannel returns a channel with equal, error-free radios that is as slow as the given channel in the worst
-// view. In that view, the slowest replica leads, so one end of each message is that replica. The other end is an average
-// replica or client host.
+// view. In that view, the slowest replica leads, so one end of each message is that replica. The other end is an
+// average replica or client host.
 func equivalentChannel(s *scenario.Scenario, t *topology.Topology, channel int) *topology.Channel {
 	c := t.Channels[channel]
 	if c.Plain || !t.HasRadioSettings() {

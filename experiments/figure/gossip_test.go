@@ -65,6 +65,14 @@ func TestMetricAgainstAnAxis(t *testing.T) {
 	require.ErrorContains(t, err, `is "much", which is not a number`)
 }
 
+func TestAxisValuesWithUnitsShareOneScale(t *testing.T) {
+	for text, want := range map[string]float64{"7.2Mbit/s": 7.2, "500kbit/s": 0.5, "36us": 0.036, "4MiB": 4096, "10%": 10} {
+		got, _, err := parseAxisValue(text)
+		require.NoError(t, err)
+		require.InDelta(t, want, got, 1e-9, text)
+	}
+}
+
 // The variant with zero-knowledge proofs discloses less than the published protocol, whose curve is drawn too.
 func TestDisclosureIsCalculated(t *testing.T) {
 	f, err := Build(NewData(nil, nil), suite.Figure{Kind: "disclosure"})

@@ -131,8 +131,12 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	// The topology in a scenario file may be meant for simulations. Between real machines, emulate it only on request.
 	asked := slices.ContainsFunc(o.Set, func(x string) bool { return strings.HasPrefix(x, "topology=") })
 	if shape, e := run.Shape(s); len(o.Hosts) > 0 && !asked && (shape != nil || e != nil) {
+		note := "using the real network links"
+		if checkRadiosCanBeEmulated(s) == nil {
+			note += fmt.Sprintf("; add --topology %s to emulate the scenario's topology on top of them", s.Topology)
+		}
 		if !w.Quiet {
-			fmt.Fprintf(w.Err, "using the real network links; add --topology %s to emulate the scenario's topology on top of them\n", s.Topology)
+			fmt.Fprintln(w.Err, note)
 		}
 		keep := []string{"topology=lan", "sites=[]", "replica_sites=[]"}
 		// Keep the settings that were derived from the topology, because the topology still describes the real links.

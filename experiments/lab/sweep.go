@@ -112,6 +112,9 @@ func parallelJobCount(cells []*suite.Cell, jobs int) (int, error) {
 		return 0, exit.Wrap(exit.Usage, err)
 	}
 	for _, c := range cells {
+		if c.Scenario.Mode != scenario.Local {
+			continue
+		}
 		if err := checkRadiosCanBeEmulated(c.Scenario); err != nil {
 			return 0, exit.Wrap(exit.Usage, err)
 		}
@@ -122,11 +125,11 @@ func parallelJobCount(cells []*suite.Cell, jobs int) (int, error) {
 	return 1, nil
 }
 
-// checkRadiosCanBeEmulated rejects radio settings between local processes before any cell runs. Resolving a scenario
+// checkRadiosCanBeEmulated rejects a scenario with radio settings, which shaped links lack. Resolving a scenario
 // cannot do that, because edgebft cluster init --hosts accepts the same scenario.
 func checkRadiosCanBeEmulated(s *scenario.Scenario) error {
 	t, err := topofile.LoadShared(s.Topology, s.EffectiveTopology())
-	if err != nil || s.Mode != scenario.Local || !t.HasRadioSettings() {
+	if err != nil || !t.HasRadioSettings() {
 		return nil // Resolve has reported any error
 	}
 	return cluster.CheckTopology(t)

@@ -38,8 +38,8 @@ func (x *run) reportRadios(r *result.Result, from, to counters) {
 	}
 }
 
-// wifiLabels describes how the channels depart from the ideal, in which all radios have one rate, lose no frame and have
-// no neighbours.
+// wifiLabels describes how the channels depart from the ideal, in which all radios have one rate, lose no frame and
+// have no neighbours.
 func (x *run) wifiLabels(rows []result.Radio, used []netsim.RadioStats) (labels []string) {
 	if len(rows) == 0 {
 		return nil
@@ -89,9 +89,9 @@ func (x *run) losesPacketsOnWiFi(used []netsim.RadioStats) bool {
 	return false
 }
 
-// replaceSlowRadios returns a rerun in which the slowest radios are as good as the best radio on their channel. Doubling
-// their rate would not suffice, because one radio can be ten times slower than the others. The description is empty if
-// all radios of each channel are equal.
+// replaceSlowRadios returns a rerun in which the slowest radios are as good as the best radio on their channel.
+// Doubling their rate would not suffice, because one radio can be ten times slower than the others. The description is
+// empty if all radios of each channel are equal.
 func (x *run) replaceSlowRadios() resourceDoubling {
 	t := x.Topology
 	var used []int

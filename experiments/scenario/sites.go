@@ -62,8 +62,8 @@ func (s *Scenario) SiteKey() string {
 }
 
 // EffectiveTopology returns the topology file that a resolved scenario runs on, with its sites rearranged (see
-// [Scenario.SiteKey]) and its Wi-Fi settings applied. It returns nil for an unchanged embedded topology. Stored results contain TopologyFile instead,
-// because that file does not depend on n.
+// [Scenario.SiteKey]) and its Wi-Fi settings applied. It returns nil for an unchanged embedded topology. Stored results
+// contain TopologyFile instead, because that file does not depend on n.
 func (s *Scenario) EffectiveTopology() *File { return cmp.Or(s.arrangedTopology, s.TopologyFile) }
 
 func (s *Scenario) resolveSites(c *Catalog) (err error) {

@@ -8,8 +8,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// siteCoordinate returns the label of an axis value that is a list of sites or replicas, such as "Paris+Tokyo". It returns "" for
-// any other value.
+// siteCoordinate returns the label of an axis value that is a list of sites or replicas, such as "Paris+Tokyo". It
+// returns "" for any other value.
 func siteCoordinate(key string, value *yaml.Node) string {
 	if key != "sites" && key != "replica_sites" && key != "wifi.far.replicas" || value.Kind != yaml.SequenceNode {
 		return ""

@@ -22,8 +22,8 @@
 // The simulator and the traffic shaper reuse a drawn delay for some time, unless Topology.IndependentJitter is set. The
 // distribution is stationary, but a file may schedule changes to a path ([Change]).
 //
-// Links are private to a host. A [Channel] is shared by the hosts of all places that name it, and on Wi-Fi each place can have its own [Radio]. An [Uplink] is shared by
-// the hosts of one place, and its rate can follow a recorded trace.
+// Links are private to a host. A [Channel] is shared by the hosts of all places that name it, and on Wi-Fi each place
+// can have its own [Radio]. An [Uplink] is shared by the hosts of one place, and its rate can follow a recorded trace.
 //
 // # Decisions where the sources are silent
 //

@@ -19,8 +19,8 @@ type Radio struct {
 	ErrorsPPM int64
 }
 
-// maxFrameErrorsPPM bounds Radio.ErrorsPPM. With more errors, a real radio would lower its rate or drop packets, and the
-// model does neither.
+// maxFrameErrorsPPM bounds Radio.ErrorsPPM. With more errors, a real radio would lower its rate or drop packets, and
+// the model does neither.
 const maxFrameErrorsPPM = 500_000
 
 // EffectiveRate returns the bit rate that remains after frame errors.

@@ -17,7 +17,8 @@ import (
 // maxListedReplicas is the maximum length of the list "replicas" in a topology file.
 const maxListedReplicas = 1024
 
-// Arrange rewrites the scenario's topology according to the scenario keys "sites", "replica_sites", "placement" and "wifi". The result is an ordinary topology file, on which both the simulator and real processes run.
+// Arrange rewrites the scenario's topology according to the scenario keys "sites", "replica_sites", "placement" and
+// "wifi". The result is an ordinary topology file, on which both the simulator and real processes run.
 func Arrange(s *scenario.Scenario) (*scenario.File, error) {
 	key := fmt.Sprintf("%s %q %q %s %d", contentKey(s.Topology, s.TopologyFile), s.Sites, s.ReplicaSites, s.Placement, s.N)
 	if s.WiFi != nil {

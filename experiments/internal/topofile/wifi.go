@@ -183,8 +183,8 @@ func unusedPlaceName(t *topology.Topology, base string) string {
 	return name
 }
 
-// copyPlace appends a copy of a place to the file. The copy has the same paths as the original, and the path between the
-// two is the path within the original.
+// copyPlace appends a copy of a place to the file. The copy has the same paths as the original, and the path between
+// the two is the path within the original.
 func (e *wifiEditor) copyPlace(place int, name string) {
 	original, places := e.t.Places[place].Name, child(e.doc.Root, "places")
 	twin := copyNode(places.Content[place])

@@ -24,8 +24,8 @@ func TestSampleMeetsTargets(t *testing.T) {
 	rows, err := Builtin()
 	require.NoError(t, err)
 	// These rows cover every pattern. They also include the rows that depend most on channel access, slow start, loss
-	// recovery and uplinks.
-	ids := []string{"d01", "d03", "d06", "d11", "d14", "d18", "e02", "e07", "d33", "d38", "d47", "d48", "u09", "v01"}
+	// recovery, uplinks and radios.
+	ids := []string{"d01", "d03", "d06", "d11", "d14", "d18", "e02", "e07", "d33", "d38", "d47", "d48", "u09", "v01", "r07", "l08", "m08"}
 	rows = slices.DeleteFunc(rows, func(r Row) bool { return !slices.Contains(ids, r.ID) })
 	report, err := Compare(t.Context(), rows, 1)
 	require.NoError(t, err)
@@ -39,6 +39,34 @@ func TestAllRowsMeetTargets(t *testing.T) {
 	report, err := Compare(t.Context(), rows, Seeds)
 	require.NoError(t, err)
 	require.NoError(t, report.Err(), "%s", report)
+
+	// The rows with far radios have tighter targets.
+	var far, within15 int
+	for i, c := range report.Rows {
+		if rows[i].FarTo > 0 {
+			require.InDelta(t, 0, c.ErrorPermille, 200, c.ID)
+			far++
+			if max(c.ErrorPermille, -c.ErrorPermille) <= 150 {
+				within15++
+			}
+		}
+	}
+	require.Equal(t, 28, far)
+	require.GreaterOrEqual(t, 10*within15, 9*far)
+}
+
+func TestBadFarHostsAreRejected(t *testing.T) {
+	for line, want := range map[string]string{
+		"site-5ghz,,7200,":    "give these hosts",
+		"site-5ghz,,7200,1-2": "within 0-1",
+		"site-5ghz,,7200,1-0": "within 0-1",
+		"site-5ghz,,7200,-1":  "within 0-1",
+		"site-5ghz,,72,1":     "at least 100",
+		"private,5,7200,1":    "applies only to Wi-Fi",
+	} {
+		_, err := Parse("rows.csv", []byte("link,rtt_ms,rate_kbit,far,pattern,size,reference\n"+line+",pair,100,1\n"))
+		require.ErrorContains(t, err, want, line)
+	}
 }
 
 func TestBoardsMatchPublishedFigures(t *testing.T) {

@@ -91,6 +91,24 @@ func TestInferRecoversSimulatedNetworks(t *testing.T) {
 	}
 }
 
+func TestInferGivesASlowBoardItsShareOfTheChannelsRate(t *testing.T) {
+	const on = "link: free, channel: x"
+	m := surveyOf(t, "x: {rate: 13Mbit/s}", on, on+", radio: {rate: 2.6Mbit/s}", on, true)
+	// The systems report higher rates than the channel achieves.
+	m.wireless, m.bitRates = append(m.wireless, true), []float64{26e6, 26e6, 5.2e6, 0, 26e6}
+	m.boardHosts = []string{"pi1", "10.0.0.2", "fe80::1%wlan0", "pi4"}
+	x, err := Infer(t.Context(), m, nil)
+	require.NoError(t, err)
+	require.Contains(t, string(x.Encode("boards")), "# reports 5.2 Mbit/s")
+	top, err := topology.Parse("inferred", x.Encode("boards"))
+	require.NoError(t, err)
+	for place, want := range []float64{13e6, 13e6, 2.6e6, 13e6, 13e6} {
+		require.InEpsilon(t, want, top.RadioOf(place).Rate, 0.1, place)
+	}
+	require.Zero(t, top.Places[2].Link.Up)
+	require.Equal(t, "10.0.0.2", top.Places[1].Host)
+}
+
 func TestFramingFollowsFromPacketRates(t *testing.T) {
 	for name, c := range map[string]struct {
 		large, small float64

@@ -405,8 +405,8 @@ func (c *Channel[P]) AirtimeOf(p P) int64 {
 	return c.aggregateAirtime * (p.Seal() + frameOverhead) / c.aggregateBytes
 }
 
-// FullAggregate returns the number of packets of a size in a full aggregate at a bit rate, and the mean time that a sole
-// sender needs for it.
+// FullAggregate returns the number of packets of a size in a full aggregate at a bit rate, and the mean time that a
+// sole sender needs for it.
 func (c *Channel[P]) FullAggregate(packetBytes, rate int64) (packets, duration int64) {
 	size := packetBytes + frameOverhead
 	packets = min(max(c.maxBytes(rate)/size, 1), MaxAggregate)
