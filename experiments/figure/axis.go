@@ -39,6 +39,12 @@ func axisTitle(path string) string {
 	if title := axisTitles[path]; title != "" {
 		return title
 	}
+	if rest, ok := strings.CutPrefix(path, "wifi.places."); ok {
+		if place, ok := strings.CutSuffix(rest, ".errors"); ok {
+			return "Frame errors at " + place + " (%)"
+		}
+		return "Wi-Fi rate at " + strings.TrimSuffix(rest, ".rate")
+	}
 	return upperFirst(strings.NewReplacer("_", " ", ".", " ").Replace(display.AxisName(path)))
 }
 
@@ -54,7 +60,10 @@ func parseAxisValue(text string) (number float64, unit string, err error) {
 	}
 	var duration strict.Duration
 	var size strict.Bytes
+	var share strict.PPM
 	switch {
+	case share.ParseScalar(text) == nil:
+		return float64(share) / 1e4, "", nil // as a percentage, like the other values of its axis
 	case duration.ParseScalar(text) == nil:
 		return float64(duration) / 1e6, "ms", nil
 	case size.ParseScalar(text) == nil:

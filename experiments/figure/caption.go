@@ -212,11 +212,6 @@ var numberPattern = regexp.MustCompile(`\b\d+(\.\d+)?\b`)
 func (b *builder) caveatNotes() []string {
 	patterns, allSeries := newOrderedSet(), newOrderedSet()
 	numbers, series := map[string][][]float64{}, map[string]*orderedSet{}
-	// One series can have points on ideal and on other channels.
-	allIdeal := !slices.ContainsFunc(b.groups, func(g *stats.Group) bool {
-		r := g.Records[0].Result
-		return len(r.Radios) > 0 && !slices.Contains(r.Labels, display.IdealChannel)
-	})
 	for _, g := range b.groups {
 		name := b.label(b.seriesName(g, b.spec.By))
 		allSeries.add(name)
@@ -228,7 +223,7 @@ func (b *builder) caveatNotes() []string {
 					}
 					label = "anarchy (more faults than XFT tolerates) is not detected" + rest
 				}
-				if label == display.IdealChannel && !allIdeal {
+				if b.isPartialWiFiLabel(label) {
 					continue
 				}
 				pattern, found := numberPattern.ReplaceAllString(label, "\x00"), numberPattern.FindAllString(label, -1)

@@ -66,7 +66,9 @@ func TestMetricAgainstAnAxis(t *testing.T) {
 }
 
 func TestAxisValuesWithUnitsShareOneScale(t *testing.T) {
-	for text, want := range map[string]float64{"7.2Mbit/s": 7.2, "500kbit/s": 0.5, "36us": 0.036, "4MiB": 4096, "10%": 10} {
+	for text, want := range map[string]float64{
+		"7.2Mbit/s": 7.2, "500kbit/s": 0.5, "36us": 0.036, "4MiB": 4096, "10%": 10, "1000ppm": 0.1,
+	} {
 		got, _, err := parseAxisValue(text)
 		require.NoError(t, err)
 		require.InDelta(t, want, got, 1e-9, text)

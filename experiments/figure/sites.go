@@ -9,6 +9,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/stats"
 )
 
 // siteNote describes the scenario's sites, replica placement and uplinks, in parentheses that follow the topology's
@@ -31,6 +32,21 @@ func (b *builder) siteNote(s *scenario.Scenario) string {
 		note += "; a shared uplink per site: " + b.uplinkNote(u)
 	}
 	return " (" + note + ")"
+}
+
+// isPartialWiFiLabel reports whether a label on the Wi-Fi channel would mislead, because it holds only for some points
+// of a series. A departure from the ideal is omitted only if the x axis shows it.
+func (b *builder) isPartialWiFiLabel(label string) bool {
+	isSwept := strings.HasPrefix(b.spec.X, "wifi.") && strings.Contains(label, "Wi-Fi")
+	if label != display.IdealChannel && !isSwept {
+		return false
+	}
+	withoutNumbers := func(text string) string { return numberPattern.ReplaceAllString(text, "") }
+	isSimilar := func(other string) bool { return withoutNumbers(other) == withoutNumbers(label) }
+	return slices.ContainsFunc(b.groups, func(g *stats.Group) bool {
+		r := g.Records[0].Result
+		return len(r.Radios) > 0 && !slices.ContainsFunc(r.Labels, isSimilar)
+	})
 }
 
 // uplinkNote describes the rates and the round-trip time of an uplink.

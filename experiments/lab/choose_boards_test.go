@@ -53,6 +53,11 @@ func TestChooseOrdersTheBoardsByTheirRadios(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []int{3, 2, 1, 0}, model.Replicas)
 	require.EqualValues(t, 100_000, model.RadioOf(2).ErrorsPPM)
+
+	cluster.Dir, cluster.File = filepath.Join(dir, "flags"), ""
+	cluster.Set = append(cluster.Set, "protocol=pbft", "topology=site-2.4ghz")
+	require.NoError(t, ClusterInit(w, cluster))
+	require.FileExists(t, filepath.Join(cluster.Dir, "model", "topology.yaml"))
 }
 
 func TestSweepRefusesRadiosBetweenLocalProcessesBeforeAnyRun(t *testing.T) {

@@ -124,15 +124,17 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	if unused := cluster.UnusedOption(s, o.ClusterVersion); unused != nil {
 		fmt.Fprintf(w.Err, "warning: %v\n", unused)
 	}
+	hasRadios := checkRadiosCanBeEmulated(s) != nil
 	var model *scenario.Scenario
-	if o.File != "" || s.Gateways != nil {
+	if o.File != "" || s.Gateways != nil || hasRadios {
 		model = s
 	}
 	// The topology in a scenario file may be meant for simulations. Between real machines, emulate it only on request.
-	asked := slices.ContainsFunc(o.Set, func(x string) bool { return strings.HasPrefix(x, "topology=") })
+	// Radio settings always describe the real network.
+	asked := !hasRadios && slices.ContainsFunc(o.Set, func(x string) bool { return strings.HasPrefix(x, "topology=") })
 	if shape, e := run.Shape(s); len(o.Hosts) > 0 && !asked && (shape != nil || e != nil) {
 		note := "using the real network links"
-		if checkRadiosCanBeEmulated(s) == nil {
+		if !hasRadios {
 			note += fmt.Sprintf("; add --topology %s to emulate the scenario's topology on top of them", s.Topology)
 		}
 		if !w.Quiet {

@@ -31,19 +31,23 @@ func (x *run) reportRadios(r *result.Result, from, to counters) {
 		}
 		r.Radios = append(r.Radios, row)
 	}
-	r.Labels = append(r.Labels, x.wifiLabels(r.Radios, to.radios)...)
+	labels := x.wifiLabels(r.Radios, to.radios)
 	if x.losesPacketsOnWiFi(to.radios) {
-		r.Labels = append(r.Labels, "packet loss reaches TCP, whereas Wi-Fi repeats lost frames first; "+
+		labels = append(labels, "packet loss reaches TCP, whereas Wi-Fi repeats lost frames first; "+
 			"for frame errors, use wifi.errors on a shared channel")
 	}
+	if labels == nil && len(r.Radios) > 0 {
+		labels = append(labels, display.IdealChannel)
+	}
+	if w := x.s.WiFi; w != nil && w.Rate != nil {
+		labels = append(labels, fmt.Sprintf("the Wi-Fi channel has %g Mbit/s", float64(*w.Rate)/1e6))
+	}
+	r.Labels = append(r.Labels, labels...)
 }
 
 // wifiLabels describes how the channels depart from the ideal, in which all radios have one rate, lose no frame and
 // have no neighbours.
 func (x *run) wifiLabels(rows []result.Radio, used []netsim.RadioStats) (labels []string) {
-	if len(rows) == 0 {
-		return nil
-	}
 	var slowest *result.Radio
 	var errorsPPM, neighboursPPM int64
 	for i := range rows {
@@ -65,9 +69,6 @@ func (x *run) wifiLabels(rows []result.Radio, used []netsim.RadioStats) (labels 
 	}
 	if neighboursPPM > 0 {
 		labels = append(labels, fmt.Sprintf("neighbours take %g %% of the Wi-Fi airtime", float64(neighboursPPM)/1e4))
-	}
-	if labels == nil {
-		return []string{display.IdealChannel}
 	}
 	return labels
 }

@@ -19,7 +19,7 @@ const farLeader = "wifi.far={replicas: 0, rate: 7.2Mbit/s}"
 
 func TestOnlyAnIdealChannelIsLabelledIdeal(t *testing.T) {
 	for set, want := range map[string]string{
-		"wifi.rate=43.3Mbit/s":                     display.IdealChannel,
+		"wifi.preamble=40us":                       display.IdealChannel,
 		"wifi.far={replicas: 1, rate: 72.2Mbit/s}": display.IdealChannel,
 		farLeader:                            "the slowest Wi-Fi radio (replica 0) has 7.2 Mbit/s",
 		"wifi.places.devices.rate=7.2Mbit/s": "the slowest Wi-Fi radio (place devices) has 7.2 Mbit/s",
@@ -36,6 +36,7 @@ func TestLossOnWiFiPointsToFrameErrors(t *testing.T) {
 	for topology, want := range map[string]bool{"site-2.4ghz": true, "wifi-good": true, "lan": false} {
 		r := simulatePortals(t, "topology="+topology, "transport=tcp", "loss=1%", "clients=16", "window={warmup: 0s, measure: 1s}")
 		require.Equal(t, want, strings.Contains(strings.Join(r.Labels, "\n"), "wifi.errors"), topology)
+		require.NotContains(t, r.Labels, display.IdealChannel)
 	}
 }
 
@@ -92,6 +93,15 @@ func TestPoorRadiosCauseNoSwitchOrTimeout(t *testing.T) {
 			require.Empty(t, r.Switches, "%s %s", protocol, radios)
 			require.Zero(t, r.ViewChanges+r.InstanceChanges, "%s %s", protocol, radios)
 		}
+	}
+}
+
+func TestFederationAppliesRadiosOnlyToTheSitesTopology(t *testing.T) {
+	for _, federation := range []string{"{sites: 2, hub: {topology: lan}}", "{sites: 2, one_cluster: direct}"} {
+		s, err := scenario.Parse("test", []byte("{protocol: chain, topology: site-2.4ghz, devices: 10, interval: 1s}"),
+			"federation="+federation, farLeader)
+		require.NoError(t, err)
+		require.NoError(t, s.Resolve(Catalog()), federation)
 	}
 }
 

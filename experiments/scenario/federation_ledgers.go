@@ -119,6 +119,7 @@ func (s *Scenario) applyLedgerOverrides(o *FederatedLedger) {
 	}
 	if o.Topology != "" {
 		s.Topology, s.Sites, s.ReplicaSites, s.arrangedTopology = o.Topology, nil, nil, nil
+		s.WiFi = nil
 		if s.Costs == CostsTopology || s.Costs == HostProfile {
 			s.Costs = ""
 		}
@@ -157,6 +158,7 @@ func (s *Scenario) resolveSingleClusterBaseline(c *Catalog) error {
 	}
 	l.applyLedgerOverrides(&o)
 	l.Topology, l.Sites, l.ReplicaSites, l.arrangedTopology, l.Uplink = "federation-sites", nil, nil, nil, &f.Uplink
+	l.WiFi = nil
 	l.Clients, l.ClientHosts, l.Gateways.Place = f.Sites*s.Clients, f.Sites*s.ClientHosts, "own"
 	l.Workload.Rate, l.Workload.Keys = strict.Rate(f.Sites)*s.Workload.Rate, f.Sites*s.Workload.Keys
 	l.Transport, l.Timing = "tcp", ""

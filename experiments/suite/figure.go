@@ -117,6 +117,8 @@ func ValueName(axis, value string) string {
 	switch axis {
 	case "protocol", Variant, "run", "topology":
 		return value
+	case "wifi.far.replicas":
+		return "replica " + value + " is far"
 	}
 	return display.AxisName(axis) + " = " + value
 }

@@ -447,7 +447,7 @@ func CheckTopology(t *topology.Topology) error {
 	}
 	if t.HasRadioSettings() {
 		return fmt.Errorf("topology %s has radios with their own rate or frame errors, which shaped links between "+
-			"processes cannot emulate; use mode sim, or real machines without --topology", t.Name)
+			"processes cannot emulate; use mode sim, or create a cluster on real machines with --hosts", t.Name)
 	}
 	if len(t.Changes) > 0 {
 		return fmt.Errorf("topology %s has changes, which only the simulator applies during a run; remove changes, and use slow-link faults or edgebft cluster fault shape", t.Name)

@@ -156,7 +156,7 @@ func (e *wifiEditor) checkFarReplicas(far *scenario.FarRadio) error {
 	case far.Rate == nil && far.Errors == nil:
 		return e.errorf("wifi.far", "give the radio of the far replicas, for example with wifi.far.rate: 7.2Mbit/s")
 	case len(e.s.Hosts) > 0 || e.s.Placement == "shared":
-		return e.errorf(key, "replicas that share a machine also share its radio; leave out hosts and placement")
+		return e.errorf(key, "replicas that share a machine also share its radio; leave out hosts or placement: shared")
 	}
 	for _, id := range far.Replicas {
 		place := e.t.Replicas[id%len(e.t.Replicas)]
