@@ -19,7 +19,7 @@ type Bottleneck struct {
 
 // Rerun is a run with one resource doubled.
 type Rerun struct {
-	Resource      string `json:"resource" doc:"cpu, disk, link, channel, slow-radio, site-uplink, window or clients"`
+	Resource      string `json:"resource" doc:"cpu, disk, link, channel, slow-radio, site-uplink, window, portal-window or clients"`
 	Change        string `json:"change" doc:"what was doubled; for slow-radio, the places that got the best radio of their channel"`
 	GoodputTPS    Fixed  `json:"goodput_tps"`
 	GoodputRatio  Fixed  `json:"goodput_ratio" doc:"goodput divided by the goodput of the original run"`

@@ -5,6 +5,8 @@ package run
 import (
 	"slices"
 
+	"github.com/edgebft/edgebft/experiments/assembly"
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
@@ -24,7 +26,8 @@ func (x *run) isSaturated(busy int64) bool { return busy*10 >= int64(x.s.Window.
 
 // findBottleneck returns the busiest resource of a correct replica between two counter readings, and its busy time in
 // nanoseconds. The resources are a lane (core), the cores of a host on average (cpu), the disk, each direction of the
-// link, the Wi-Fi bus, and the shared channels and uplinks.
+// link, the Wi-Fi bus, and the shared channels and uplinks. If none of them is saturated, a portal's window that is
+// nearly always full takes their place.
 func (x *run) findBottleneck(from, to counters) (resource string, busy int64) {
 	consider := func(name string, t int64) {
 		if t > busy {
@@ -61,9 +64,29 @@ func (x *run) findBottleneck(from, to counters) (resource string, busy int64) {
 			}
 		}
 	}
+	// Any saturated resource fills the window too, by slowing down the requests in flight.
+	if !x.isSaturated(busy) {
+		for i, t := range to.fullTimeByPortal {
+			if full := int64(t - from.fullTimeByPortal[i]); x.isSaturated(full) {
+				consider(display.PortalWindow, full)
+			}
+		}
+	}
 	// Cap the busy time at the window length. Work is counted in full when it begins, so the last disk sync or CPU step
 	// may extend beyond the window.
 	return resource, min(busy, int64(x.s.Window.Measure))
+}
+
+// measurePortalWindows adds the correct portals to x.portalWindows as the crew creates them.
+func (x *run) measurePortalWindows(crew *assembly.Crew) {
+	newNode := crew.Gateway
+	crew.Gateway = func(inner protocols.Client, id protocols.NodeID) protocols.Client {
+		node := newNode(inner, id)
+		if !x.Lies(id) {
+			x.portalWindows.Add(id, node)
+		}
+		return node
+	}
 }
 
 // warnOfClientHostBottleneck adds a warning if clients wait for a resource that they share with the other clients of

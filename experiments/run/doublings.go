@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/assembly"
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
@@ -56,7 +57,11 @@ func (x *run) resourceDoublings() []resourceDoubling {
 			list = append(list, d)
 		}
 	}
-	if g := x.s.Gateways; g != nil && 2*g.Batch <= maxGatewayBatch {
+	g := x.s.Gateways.Options()
+	if g.Portals && !g.Unbundled { // without bundles, a portal already uses all its protocol clients
+		list = append(list, resourceDoubling{resource: display.PortalWindow, description: "bundles in flight"})
+	}
+	if g.Count > 0 && 2*g.Batch <= maxGatewayBatch {
 		list = append(list, resourceDoubling{
 			resource: "window", description: "gateways.batch",
 			changeScenario: doubleGatewayBatch,

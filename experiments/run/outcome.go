@@ -31,6 +31,7 @@ type counters struct {
 	cpuByReplica                         []int64                 // per replica
 	busyTimeByLane                       []int64                 // CPU time of each event loop of the non-Byzantine replicas
 	cpuByGateway                         []int64                 // CPU of each gateway or portal
+	fullTimeByPortal                     []time.Duration         // time behind a full window
 	cpuByHost                            map[netsim.HostID]int64 // CPU time
 	syncTimeByHost                       map[netsim.HostID]int64 // time spent in disk syncs
 	sentBytesByHost, receivedBytesByHost map[netsim.HostID]int64 // bytes on the link
@@ -65,6 +66,9 @@ func (x *run) readCounters() counters {
 	}
 	if g := x.workload.Gateways; g != nil {
 		c.operationBytes = g.Stats().Bytes // the replicas store the gateways' requests, not the devices'
+		for _, id := range g.Gateways() {
+			c.fullTimeByPortal = append(c.fullTimeByPortal, x.portalWindows.FullTime(id))
+		}
 	}
 	c.gossip = x.gossip.Count(&st)
 	for i := range st.Nodes {

@@ -67,6 +67,7 @@ func (d resourceDoubling) run(
 	s.Explain, s.Trace, s.Checks.Linearizability = "", scenario.Default().Trace, false
 	x := newRun(&s, Options{})
 	x.changeHardware, x.watchedRun.Following = d.changeHardware, following
+	x.portalWindows.Doubled = d.resource == display.PortalWindow
 	if err := x.build(c); err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/measure/clienttap"
+	"github.com/edgebft/edgebft/internal/measure/portalsim"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/protocols"
@@ -85,6 +86,7 @@ type run struct {
 	criticalPathSum    netsim.CriticalPath      // sum over the answered requests in the window
 	changeHardware     func(*assembly.Assembly) // changes the hardware of a rerun; may be nil
 	windowCounters     []counters               // counters at the start and at the end of the measurement window
+	portalWindows      portalsim.Windows
 
 	// The remaining fields are used only for a ledger of a federation, or for the federation's single-cluster baseline.
 	ledger        *fedsim.Ledger
@@ -220,6 +222,7 @@ func (x *run) build(c *scenario.Catalog) error {
 	}
 	if x.workload.Gateways != nil {
 		x.UseGateways(&crew, x.workload, crew.Agent, func(instance uint64, n int) { x.switches.countAnswered(x.Sim.Now(), instance, n) })
+		x.measurePortalWindows(&crew)
 	}
 	if x.changeCrew != nil {
 		x.changeCrew(&crew)

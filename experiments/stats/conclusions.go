@@ -21,7 +21,7 @@ var resourceNames = map[string]string{
 	"core": "one core of a replica", "cpu": "a replica's CPU", "disk": "a replica's disk",
 	"uplink": "a replica's uplink", "downlink": "a replica's downlink", "bus": "a replica's Wi-Fi bus",
 	"site-uplink": "a site's shared uplink",
-	"channel":     "the shared channel",
+	"channel":     "the shared channel", display.PortalWindow: "the portal's window",
 }
 
 // formsBatchesUnderLoad reports whether a resource forms larger batches as the load grows (group commits or Wi-Fi
@@ -268,7 +268,10 @@ func (m *measurement) limitingFactor() (cause, detail string) {
 		return "the bottleneck is the slow radio at " + r.Bottleneck.Reruns[0].Change, detail
 	case r.Bottleneck != nil && r.Bottleneck.Resource != "" && len(r.Bottleneck.Reruns) > 0:
 		detail = fmt.Sprintf(" (%.2f times the goodput when doubled)", r.Bottleneck.Reruns[0].GoodputRatio.Float())
-		return "the bottleneck is the " + strings.Replace(r.Bottleneck.Resource, "cpu", "CPU", 1), detail
+		names := strings.NewReplacer("cpu", "CPU", display.PortalWindow, "portal's window")
+		return "the bottleneck is the " + names.Replace(r.Bottleneck.Resource), detail
+	case v.Bottleneck == display.PortalWindow:
+		return resourceNames[v.Bottleneck] + " is full", fmt.Sprintf(" (%d %% of the time)", v.BottleneckPermille/10)
 	case v.BottleneckPermille >= saturationPermille && m.medianGroup.otherCPUPermille() > maxOtherCPUPermille:
 		return "other processes kept the machine busy", ""
 	case v.BottleneckPermille >= saturationPermille && (!formsBatchesUnderLoad(v.Bottleneck) || !m.isLowerBound):

@@ -229,6 +229,19 @@ func TestConclusionsNameOnlyAConfirmedBottleneck(t *testing.T) {
 	}
 }
 
+func TestConclusionsNameThePortalsWindow(t *testing.T) {
+	for confirmed, want := range map[string]string{
+		"":              "the portal's window is full for flat (98 % of the time)",
+		"portal-window": "the bottleneck is the portal's window for flat (1.50 times the goodput when doubled)",
+	} {
+		card := curvesCard(t, func(_ string, r *result.Result) {
+			r.Validity.Bottleneck, r.Validity.BottleneckPermille = "portal-window", 985
+			r.Bottleneck = &result.Bottleneck{Resource: confirmed, Reruns: []result.Rerun{{GoodputRatio: 1.5e6}}}
+		})
+		require.Contains(t, strings.Join(card.Conclusions(), " "), want)
+	}
+}
+
 func TestQueueingEndsARisingCurve(t *testing.T) {
 	for latency, rising := range map[result.Millis]bool{24e6: true, 25e6: false} {
 		card := curvesCard(t, func(variant string, r *result.Result) {

@@ -19,6 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/edgebft/edgebft/internal/app/bundle"
 	"github.com/edgebft/edgebft/protocols"
@@ -87,6 +88,11 @@ type Batcher struct {
 	queue       []Submission // oldest first, except that a clock tick goes to the front
 	queuedBytes int          // total size of the queued operations
 	addedCount  uint64
+	windowScale int // the multiple of WindowSize that may be in flight
+
+	isWindowFull bool // at the end of the last Flush
+	flushedAt    protocols.Time
+	fullTime     time.Duration
 }
 
 // New returns a batcher without senders.
@@ -94,8 +100,16 @@ func New(c Config) *Batcher {
 	if c.Format == nil {
 		c.Format = &Format{bundle.CanContain, bundle.Encode, bundle.Results}
 	}
-	return &Batcher{cfg: c, window: Window{Instances: c.Instances, Forwarded: c.Forwarded, LowLatency: true}}
+	window := Window{Instances: c.Instances, Forwarded: c.Forwarded, LowLatency: true}
+	return &Batcher{cfg: c, window: window, windowScale: 1}
 }
+
+// DoubleWindow allows twice as many bundles in flight, of the same size. The simulator uses it to test whether the
+// window limits a run.
+func (b *Batcher) DoubleWindow() { b.windowScale = 2 }
+
+// FullTime returns how long operations have waited behind a full window, up to the last call of Flush.
+func (b *Batcher) FullTime() time.Duration { return b.fullTime }
 
 // Sender is a transport through which a Batcher sends requests. It has at most one request in flight.
 type Sender struct {
@@ -170,8 +184,27 @@ func (b *Batcher) pop() Submission {
 func (b *Batcher) Flush(now protocols.Time) {
 	senders, bundling := b.senders, b.cfg.CanBundle()
 	if bundling {
-		senders = senders[:min(len(senders), WindowSize)]
+		senders = senders[:min(len(senders), b.windowScale*WindowSize)]
 	}
+	b.fillSenders(now, senders, bundling)
+	if b.isWindowFull {
+		b.fullTime += max(now.Sub(b.flushedAt), 0)
+	}
+	b.isWindowFull, b.flushedAt = b.exceedsWindow(bundling), now
+}
+
+// exceedsWindow reports whether more operations wait than the window has room for. Busy senders alone do not show that,
+// because their bundles grow with the load.
+func (b *Batcher) exceedsWindow(bundling bool) bool {
+	capacity := len(b.senders)
+	if bundling {
+		capacity = b.windowScale * bundle.MaxTransactions
+	}
+	return len(b.queue) > 0 && len(b.queue)+b.window.InFlight() > capacity
+}
+
+// fillSenders sends a request through each idle sender, until the window or the queue allows no more.
+func (b *Batcher) fillSenders(now protocols.Time, senders []*Sender, bundling bool) {
 	for _, s := range senders {
 		if len(s.batch) > 0 {
 			continue
@@ -197,7 +230,7 @@ func (b *Batcher) Flush(now protocols.Time) {
 func (b *Batcher) nextBundleSize(now protocols.Time, senders int) int {
 	maxBatch := bundle.MaxTransactions
 	if b.window.allowsOverlap(now) {
-		maxBatch /= senders
+		maxBatch = min(b.windowScale*maxBatch/senders, maxBatch)
 	}
 	return b.window.NextBatchSize(now, Backlog{
 		Count: len(b.queue), Full: b.queuedBytes >= bundle.MaxBytes, Senders: senders, MaxBatch: maxBatch,

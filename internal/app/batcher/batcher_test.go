@@ -218,3 +218,35 @@ func TestBurstAfterHeavyLoadDoesNotTakeAllSenders(t *testing.T) {
 	}
 	f.requireInFlight(1, 81)
 }
+
+func TestFullTimeCountsOnlyABacklogBeyondTheWindow(t *testing.T) {
+	for name, c := range map[string]struct {
+		queued             int
+		doubled, unbundled bool
+		inFlight           int
+		want               time.Duration
+	}{
+		"small bundles":      {queued: 403, inFlight: 400},
+		"exactly full":       {queued: 1024, inFlight: 1024},
+		"beyond the window":  {queued: 1025, inFlight: 1024, want: time.Second},
+		"doubled":            {queued: 1280, doubled: true, inFlight: 1280},
+		"beyond the doubled": {queued: 4000, doubled: true, inFlight: 2048, want: time.Second},
+		"unbundled":          {queued: 11, unbundled: true, inFlight: 10, want: time.Second},
+	} {
+		f := newFixture(t, Config{})
+		for range 2 * WindowSize {
+			f.AddSender(func([]byte) {})
+		}
+		if c.doubled {
+			f.DoubleWindow()
+		}
+		if c.unbundled {
+			f.bundling, f.senders = false, f.senders[:10]
+		}
+		f.commit(0, 1)
+		f.submit(c.queued)
+		require.InDelta(t, c.inFlight, f.window.InFlight(), 3, name)
+		f.Flush(f.now.Add(time.Second))
+		require.Equal(t, c.want, f.FullTime(), name)
+	}
+}
