@@ -57,6 +57,8 @@ type Measured struct {
 	// has the reason.
 	Devices int
 	Failure string
+
+	costBySeed []float64
 }
 
 // Margin is the smallest margin of all requirements.
@@ -151,9 +153,23 @@ func Advise(n *Need, candidates []Candidate, groups []*stats.Group) (*Advice, er
 // larger margin gives no further advantage.
 const ampleMargin = 1
 
-// priceTieFactor defines a tie in price: prices up to this multiple of the lowest price count as equal. The tolerance
-// is needed because a price varies with the trades that a run happens to contain.
-const priceTieFactor = 1.05
+// A cost varies with the trades that a run happens to contain, so costs within costNoise of each other tie. As in a
+// sweep's rankings, the tolerance doubles with fewer than minSeedsForRange seeds, whose range says little.
+const (
+	costNoise        = 0.05
+	minSeedsForRange = 3
+)
+
+// tiesInCost reports whether the cost of m is within the noise of the lowest cost. Unknown costs tie.
+func (m *Measured) tiesInCost(cheapest *Measured) bool {
+	tolerance := costNoise
+	if min(len(m.costBySeed), len(cheapest.costBySeed)) < minSeedsForRange {
+		tolerance *= 2
+	} else if slices.Min(m.costBySeed) <= slices.Max(cheapest.costBySeed) {
+		return true
+	}
+	return math.IsNaN(cheapest.Cost) || m.Cost <= (1+tolerance)*cheapest.Cost
+}
 
 // pickBest sets Best and Why to recommend one of the protocols that fit, and moves that protocol to the front of All.
 func (a *Advice) pickBest() {
@@ -171,15 +187,13 @@ func (a *Advice) pickBest() {
 		a.Why = "the only protocol that meets all requirements at least twofold"
 	default:
 		a.Why = fmt.Sprintf("the cheapest of %d protocols that meet all requirements at least twofold", len(ample))
-		lowest := ample[0].Cost
-		for _, m := range ample {
-			lowest = math.Min(lowest, m.Cost)
-		}
-		cheap := slices.DeleteFunc(slices.Clone(ample), func(m *Measured) bool { return m.Cost > priceTieFactor*lowest })
+		cheapest := slices.MinFunc(ample, func(x, y *Measured) int { return cmp.Compare(x.Cost, y.Cost) })
+		cheap := slices.DeleteFunc(slices.Clone(ample), func(m *Measured) bool { return !m.tiesInCost(cheapest) })
 		if len(cheap) > 1 {
-			a.Why = fmt.Sprintf("%d protocols meet all requirements at least twofold; of the %d cheapest, this one uses the least CPU time", len(ample), len(cheap))
+			a.Why = fmt.Sprintf("%d protocols meet all requirements at least twofold; "+
+				"%d tie for the lowest cost, and this is the fastest of them", len(ample), len(cheap))
 		}
-		a.Best = slices.MinFunc(cheap, func(x, y *Measured) int { return cmp.Compare(x.CPU, y.CPU) })
+		a.Best = slices.MinFunc(cheap, func(x, y *Measured) int { return cmp.Compare(x.P99, y.P99) })
 	}
 	i := slices.Index(a.All, a.Best)
 	a.All = slices.Insert(slices.Delete(a.All, i, i+1), 0, a.Best)
@@ -231,6 +245,13 @@ func evaluateCandidate(n *Need, c Candidate, groups []*stats.Group) (*Measured, 
 		if *x.to, err = value(x.run, x.metric); err != nil {
 			return nil, err
 		}
+	}
+	cost, err := stats.FindMetric("cpct_usd")
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range groupsOf(groups, "", c.Name) {
+		m.costBySeed = append(m.costBySeed, g.Values(cost)...)
 	}
 	if n.Devices > 0 {
 		m.checkSiteRequirements(n, groups)

@@ -131,22 +131,30 @@ func TestMargins(t *testing.T) {
 	}
 }
 
-// Among protocols that meet all requirements twofold, the cheapest wins, and CPU time breaks ties. Otherwise the
+// Among protocols that meet all requirements twofold, the cheapest wins, and latency breaks ties. Otherwise the
 // largest margin wins.
 func TestRecommendationOrder(t *testing.T) {
 	protocol := func(name string, p99, usd, cpu float64) *Measured {
-		return &Measured{Candidate: Candidate{Name: name}, Cost: usd, CPU: cpu, Checks: []Check{{What: "99th percentile", Asked: 100, Got: p99}}}
+		return &Measured{Candidate: Candidate{Name: name}, Cost: usd, CPU: cpu, P99: p99, Checks: []Check{{What: "99th percentile", Asked: 100, Got: p99}}}
+	}
+	seeded := func(name string, p99 float64, usd ...float64) *Measured {
+		m := protocol(name, p99, usd[1], 1)
+		m.costBySeed = usd
+		return m
 	}
 	for _, c := range []struct {
 		name, why string
 		all       []*Measured // by margin
 	}{
-		{"small", "least CPU time", []*Measured{protocol("fast", 10, 1.02, 9), protocol("small", 50, 1, 4), protocol("late", 51, 0.1, 1)}},
+		{"fast", "2 tie", []*Measured{protocol("small", 50, 1, 4), protocol("fast", 10, 1.09, 9), protocol("late", 51, 0.1, 1)}},
+		{"cheap", "the cheapest of 2", []*Measured{protocol("fast", 10, 1.11, 1), protocol("cheap", 50, 1, 4)}},
+		{"cheap", "the cheapest of 2", []*Measured{seeded("fast", 10, 1.08, 1.09, 1.1), seeded("cheap", 50, 0.99, 1, 1.01)}},
+		{"fast", "2 tie", []*Measured{seeded("fast", 10, 1.1, 1.2, 1.3), seeded("cheap", 50, 0.9, 1, 1.15)}},
 		{"cheap", "the cheapest of 2", []*Measured{protocol("fast", 10, 2, 1), protocol("cheap", 50, 1, 4)}},
 		{"fast", "the only protocol that meets all requirements", []*Measured{protocol("fast", 50, 2, 4), protocol("cheap", 51, 1, 1)}},
 		{"fast", "the largest margin of the 2", []*Measured{protocol("fast", 60, 2, 4), protocol("cheap", 70, 1, 1), protocol("late", 101, 0.1, 1)}},
 		{"only", "the only protocol that fits", []*Measured{protocol("only", 99, 2, 4), protocol("late", 101, 1, 1)}},
-		{"small", "least CPU time", []*Measured{protocol("fast", 10, math.NaN(), 9), protocol("small", 50, math.NaN(), 4)}}, // no prices
+		{"fast", "2 tie", []*Measured{protocol("fast", 10, math.NaN(), 9), protocol("small", 50, math.NaN(), 4)}}, // no prices
 	} {
 		a := &Advice{All: c.all}
 		n := len(a.All)

@@ -7,10 +7,10 @@
 // with twice as many devices replaces the search for the highest load.
 //
 // A protocol fits if it meets every requirement; its margin is the minimum over all requirements. Margin beyond a
-// factor of two does not count: among the protocols that reach this factor, the cheapest is recommended, with ties
-// broken by CPU time. If no protocol reaches it, the protocol with the largest margin is recommended, because it best
-// tolerates conditions that are worse than expected. If no protocol fits, the advice is the smallest relaxation of the
-// requirements that makes one fit.
+// factor of two does not count: among the protocols that reach this factor, the cheapest is recommended. Costs within
+// noise tie, and the lowest 99th percentile of the latency breaks the tie. If no protocol reaches the factor, the
+// protocol with the largest margin is recommended, because it best tolerates conditions that are worse than expected.
+// If no protocol fits, the advice is the smallest relaxation of the requirements that makes one fit.
 //
 // If the machines' Wi-Fi radios differ, all protocols run with the best radio at replica 0, the next at replica 1, and
 // so on.
