@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -27,6 +26,8 @@ func (b *builder) addCaption(out *Figure) {
 		parts = append(parts, b.settingNote(), b.shapeNote(), b.tuningNote(), b.runsNote())
 		parts = append(parts, b.caveatNotes()...)
 	}
+	b.noteUnequalSeries()
+	parts = append(parts, b.unequalPanelNotes(facetAxes(b.spec, b.groups))...)
 	parts = append(parts, b.facetNotes()...)
 	parts = append(parts, b.instanceNote(out), rejectedNote(out))
 	parts = append(parts, b.omittedPointNotes(out)...)
@@ -79,18 +80,13 @@ func (b *builder) settingNote() string {
 	for _, g := range b.groups {
 		r := g.Records[0].Result
 		apps.add(r.Workload)
-		topologies.add(filepath.Base(r.Topology) + b.siteNote(g.Scenario))
+		topologies.add(b.topologyName(g))
 		ns.add(strconv.Itoa(r.N))
 		fs.add(strconv.Itoa(r.F))
 		clients.add(countWithNoun(r.Clients, "client"))
-		if r.Sim == nil || len(r.Sim.Profiles) == 0 {
-			profiles.add(filepath.Base(r.Costs))
-			continue
-		}
-		for _, p := range r.Sim.Profiles {
-			if !p.ClientsOnly {
-				profiles.add(p.Name)
-			}
+		ofReplicas, _ := profileNames(r)
+		for _, name := range ofReplicas {
+			profiles.add(name)
 		}
 	}
 	named := func(one, several string, s *orderedSet) string {

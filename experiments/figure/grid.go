@@ -46,7 +46,7 @@ func buildGrid(d *Data, f suite.Figure) (*Figure, error) {
 		maps.Copy(out.colours, part.colours)
 		out.thinLineLabel, drawn = cmp.Or(out.thinLineLabel, part.thinLineLabel), append(drawn, part.Name)
 		whole.groups = append(whole.groups, b.groups...)
-		whole.facets = append(whole.facets, &facet{title: letter, notes: b.gridNotes(part)})
+		whole.facets = append(whole.facets, &facet{title: letter, groups: b.groups, notes: b.gridNotes(part)})
 	}
 	if f.Height == 0 {
 		out.Columns = min(len(out.stacks()), 2)
@@ -73,7 +73,8 @@ func (d *Data) paletteAxis(f suite.Figure) string { return seriesAxis(d.Suite.Pa
 // meaning of thin lines, and missing or unsteady points.
 func (b *builder) gridNotes(part *Figure) []string {
 	thin := slices.DeleteFunc(slices.Clone(part.Remarks), func(s string) bool { return !strings.Contains(s, "Thin lines: ") })
-	notes := slices.Concat([]string{b.sizeNote(), b.shapeNote(), b.toleratedFaultsNote()}, thin,
+	unequal := slices.DeleteFunc(slices.Clone(part.Remarks), func(s string) bool { return !strings.Contains(s, differIn) })
+	notes := slices.Concat([]string{b.sizeNote(), b.shapeNote(), b.toleratedFaultsNote()}, unequal, thin,
 		b.omittedPointNotes(part),
 		b.leftOutNotes(), []string{b.unsteadyNote()})
 	return slices.DeleteFunc(notes, func(s string) bool { return s == "" })
@@ -98,8 +99,8 @@ func (b *builder) sizeNote() string {
 func (b *builder) setGridCaption(out *Figure, drawn, empty []string) {
 	var parts []string
 	if len(b.groups) > 0 {
-		parts = slices.Concat([]string{b.settingNote(), b.runsNote()}, b.facetNotes(), b.caveatNotes(),
-			[]string{b.faultModelNote()},
+		parts = slices.Concat([]string{b.settingNote(), b.runsNote()}, b.unequalPanelNotes(nil), b.facetNotes(),
+			b.caveatNotes(), []string{b.faultModelNote()},
 			b.provenanceNotes(), []string{"Details are in the captions of " + strings.Join(drawn, ", ") + "."})
 	}
 	if len(empty) > 0 {
