@@ -48,5 +48,5 @@ func TestDoubledPortalWindowRaisesGoodputOverLongRoundTrips(t *testing.T) {
 	require.NotEqual(t, -1, i)
 	doubled, err := doublings[i].run(t.Context(), Catalog(), *s, 0)
 	require.NoError(t, err)
-	require.Greater(t, doubled.GoodputTPS.Float(), 1.5*out.Result.GoodputTPS.Float())
+	require.Greater(t, doubled.Result.GoodputTPS.Float(), 1.5*out.Result.GoodputTPS.Float())
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -17,7 +18,10 @@ func (x *run) addCriticalPath(sample *protocols.Sample) {
 	if x.s.Explain == "" || !answered || at < x.s.Window.Start() || at >= x.s.Window.End() {
 		return
 	}
-	p := x.Sim.CriticalPath()
+	x.addToCriticalPathSum(x.Sim.CriticalPath())
+}
+
+func (x *run) addToCriticalPathSum(p netsim.CriticalPath) {
 	x.criticalPathSum.Network += p.Network
 	x.criticalPathSum.Batching += p.Batching
 	x.criticalPathSum.CPU += p.CPU

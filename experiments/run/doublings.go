@@ -31,8 +31,8 @@ var inFlightOptionPatterns = []*regexp.Regexp{
 	regexp.MustCompile(`(^|_)(pipeline|window|batches|history_max)$`),
 }
 
-// maxGatewayBatch is the upper bound of the scenario key gateways.batch.
-const maxGatewayBatch = 4096
+// clientsResource names the rerun that doubles the load.
+const clientsResource = "clients"
 
 // resourceDoublings returns one entry for each resource of the scenario that can be doubled.
 func (x *run) resourceDoublings() []resourceDoubling {
@@ -61,7 +61,8 @@ func (x *run) resourceDoublings() []resourceDoubling {
 	if g.Portals && !g.Unbundled { // without bundles, a portal already uses all its protocol clients
 		list = append(list, resourceDoubling{resource: display.PortalWindow, description: "bundles in flight"})
 	}
-	if g.Count > 0 && 2*g.Batch <= maxGatewayBatch {
+	g.Batch *= 2
+	if g.Count > 0 && g.Check() == nil {
 		list = append(list, resourceDoubling{
 			resource: "window", description: "gateways.batch",
 			changeScenario: doubleGatewayBatch,
@@ -147,45 +148,4 @@ func doubleGatewayBatch(_ *scenario.Catalog, s *scenario.Scenario) error {
 	s.Gateways = new(*s.Gateways)
 	s.Gateways.Batch *= 2
 	return nil
-}
-
-// doubleClients doubles the load, and the CPU speed of the hosts that generate it.
-func (x *run) doubleClients() resourceDoubling {
-	d := resourceDoubling{resource: "clients", description: "clients", changeScenario: doubleLoad}
-	d.changeHardware = func(a *assembly.Assembly) { a.Costs.Client = modifiedProfiles(a.Costs.Client, halveCPUCosts) }
-	if x.s.Workload.Rate > 0 {
-		d.description = "clients, workload.rate"
-	}
-	return d
-}
-
-// doubleLoad doubles the number of clients and the request rate. It then resolves the scenario again, because the size
-// of a marketplace is derived from its load.
-func doubleLoad(c *scenario.Catalog, s *scenario.Scenario) error {
-	doubled, err := unresolvedCopy(s)
-	if err != nil {
-		return err
-	}
-	doubled.Window, doubled.Seed, doubled.ClientHosts = s.Window, s.Seed, s.ClientHosts
-	doubled.Clients, doubled.Radios = 2*s.Clients, 0
-	if doubled.Interval == 0 { // otherwise, the rate follows from the number of clients
-		doubled.Workload.Rate = 2 * s.Workload.Rate
-	}
-	for i := range doubled.Workload.Phases {
-		doubled.Workload.Phases[i].Clients *= 2
-	}
-	*s = *doubled
-	return s.Resolve(c)
-}
-
-// unresolvedCopy returns an unresolved copy of a scenario, whether it was parsed or constructed in code.
-func unresolvedCopy(s *scenario.Scenario) (*scenario.Scenario, error) {
-	if s.Document() != nil {
-		return s.Clone()
-	}
-	text, err := s.MarshalJSON()
-	if err != nil {
-		return nil, err
-	}
-	return scenario.Parse("rerun", text)
 }

@@ -39,18 +39,38 @@ func simFederation(
 	if opt.Sink != nil {
 		return nil, exit.Errorf(exit.Usage, "a federation has no single trace; leave federation out to trace one site")
 	}
-	if s.Federation.OneCluster != "" {
-		return simSingleClusterBaseline(ctx, c, s, opt)
+	var runs []*run
+	for _, l := range s.Ledgers() {
+		runs = append(runs, newRun(l, opt))
 	}
-	f := &federationRun{Federation: fedsim.New(s), s: s, runs: make([]*run, len(s.Ledgers()))}
-	f.OneThread = simwatch.IsOneThread(ctx)
-	if err := f.build(ctx, c, opt); err != nil {
+	out, err := simLedgers(ctx, c, s, runs)
+	if err != nil || !needsReruns(s, out.Result) {
+		return out, err
+	}
+	if err := newFederationReruns(s, runs).confirmBottleneck(ctx, c, out.Result); err != nil {
 		return nil, err
 	}
-	if opt.Ready != nil {
-		opt.Ready()
+	return out, nil
+}
+
+// simLedgers builds and simulates the given runs, one for each ledger of s.
+func simLedgers(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, runs []*run) (*result.Outcome, error) {
+	if s.Federation.OneCluster != "" {
+		return simSingleClusterBaseline(ctx, c, s, runs[0])
 	}
-	f.watchedRun = simwatch.Run{Started: time.Now(), Total: s.Window.Total()}
+	f := &federationRun{Federation: fedsim.New(s), s: s, runs: runs}
+	f.OneThread = simwatch.IsOneThread(ctx)
+	if err := f.build(ctx, c); err != nil {
+		return nil, err
+	}
+	hub := runs[0]
+	if hub.opt.Ready != nil {
+		hub.opt.Ready()
+	}
+	f.watchedRun = simwatch.Run{Started: time.Now(), Total: s.Window.Total(), Following: hub.watchedRun.Following}
+	if hub.s.Explain == scenario.ExplainBottleneck {
+		f.watchedRun.Following = len(newFederationReruns(s, runs).distinct)
+	}
 	defer func() {
 		f.watchedRun.Done = true
 		simwatch.From(ctx)(&f.watchedRun)
@@ -64,12 +84,12 @@ func simFederation(
 	return out, nil
 }
 
-func (f *federationRun) build(ctx context.Context, c *scenario.Catalog, opt Options) error {
+func (f *federationRun) build(ctx context.Context, c *scenario.Catalog) error {
 	err := f.Parallel(func(i int) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		f.runs[i] = newRun(f.Ledgers[i].Scenario, opt)
+		f.Ledgers[i].Scenario = f.runs[i].s // a rerun has its own copy
 		f.runs[i].ledger = f.Ledgers[i]
 		return f.runs[i].build(c)
 	})
@@ -136,9 +156,8 @@ func (f *federationRun) mergeSamples() {
 // simSingleClusterBaseline simulates the baseline that a federation is compared with: one cluster that serves all
 // sites.
 func simSingleClusterBaseline(
-	ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Options,
+	ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, x *run,
 ) (*result.Outcome, error) {
-	x := newRun(s.Ledgers()[0], opt)
 	x.changeCrew = func(crew *assembly.Crew) { crew.Device = fedsim.LocalDevices(x.s, x.workload.Gateways) }
 	x.reconnectedAt = fedsim.Reconnected(s)
 	if err := x.build(c); err != nil {
@@ -156,7 +175,7 @@ func simSingleClusterBaseline(
 		Sites: s.Federation.Sites, Validators: r.N, Hub: r.Protocol,
 		UplinkBytesPerReq: result.FixedRatio(x.uplinkBytes(), r.Committed),
 	}
-	r.Cell, r.ConfigHash, r.Topology, r.Costs, r.Placement, r.Uplinks = s.ID(), s.Hash(), s.Topology, s.Costs, nil, nil
+	r.Cell, r.ConfigHash, r.Placement, r.Uplinks = s.ID(), s.Hash(), nil, nil
 	// Drop warnings that assume a fault-free run. This run was not fault-free: it had uplink outages, although its
 	// scenario does not list them as faults.
 	if x.reconnectedAt > 0 {

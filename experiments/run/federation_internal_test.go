@@ -20,8 +20,11 @@ func TestFederationStopsAtViolationOfAudit(t *testing.T) {
   workload: {mix: {transfer: 1}, keys: 4}, federation: {sites: 2, remote: 100%}}`))
 	require.NoError(t, err)
 	require.NoError(t, s.Resolve(Catalog()))
-	f := &federationRun{Federation: fedsim.New(s), s: s, runs: make([]*run, 3)}
-	require.NoError(t, f.build(t.Context(), Catalog(), Options{}))
+	f := &federationRun{Federation: fedsim.New(s), s: s}
+	for _, l := range s.Ledgers() {
+		f.runs = append(f.runs, newRun(l, Options{}))
+	}
+	require.NoError(t, f.build(t.Context(), Catalog()))
 	record := f.Ledgers[2].OnExecuted
 	f.Ledgers[2].OnExecuted = func(app protocols.Application, tx, reply []byte) {
 		if len(federation.Receipts(tx, reply[2:])) > 0 { // reports a credited payment as returned

@@ -38,6 +38,7 @@ func (f *federationRun) outcome() *result.Outcome {
 		usage.Add(x.usage())
 	}
 	usage.Report(r, f.s)
+	f.explain(r)
 	f.checkPayments(r)
 	out := &result.Outcome{Result: r, Load: load}
 	stats.Judge(out, stats.DefaultGates)

@@ -21,14 +21,28 @@ const minBottleneckSpeedup = result.Fixed(1_250_000)
 // confirmBottleneck repeats a finished run once per resource, with that resource doubled. It does so only if the
 // scenario requests such reruns.
 func (x *run) confirmBottleneck(ctx context.Context, c *scenario.Catalog, r *result.Result) error {
-	if x.s.Explain != scenario.ExplainBottleneck || r.GoodputTPS == 0 || loadcheck.Failure(r) != "" {
+	if !needsReruns(x.s, r) {
 		return nil
 	}
+	return compareReruns(ctx, r, x.resourceDoublings(), func(d resourceDoubling, following int) (*result.Outcome, error) {
+		return d.run(ctx, c, *x.s, following)
+	})
+}
+
+func needsReruns(s *scenario.Scenario, r *result.Result) bool {
+	return s.Explain == scenario.ExplainBottleneck && r.GoodputTPS != 0 && loadcheck.Failure(r) == ""
+}
+
+// compareReruns simulates each doubling, and sets r.Bottleneck. The parameter "following" is the number of reruns that
+// remain after the current one.
+func compareReruns(
+	ctx context.Context, r *result.Result, doublings []resourceDoubling,
+	simulate func(d resourceDoubling, following int) (*result.Outcome, error),
+) error {
 	b := new(result.Bottleneck)
-	doublings := x.resourceDoublings()
 	for i, d := range doublings {
 		rerun := result.Rerun{Resource: d.resource, Change: d.description, MeanLatencyMS: result.None}
-		doubled, err := d.run(ctx, c, *x.s, len(doublings)-1-i)
+		doubled, err := usableResult(simulate(d, len(doublings)-1-i))
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -54,11 +68,8 @@ func (x *run) confirmBottleneck(ctx context.Context, c *scenario.Catalog, r *res
 	return nil
 }
 
-// run simulates a copy of a scenario with the resource doubled, over the same window. The parameter "following" is the
-// number of reruns that remain after this one.
-func (d resourceDoubling) run(
-	ctx context.Context, c *scenario.Catalog, s scenario.Scenario, following int,
-) (*result.Result, error) {
+// newRun returns the run of a copy of a scenario with the resource doubled, over the same window.
+func (d resourceDoubling) newRun(c *scenario.Catalog, s scenario.Scenario, following int) (*run, error) {
 	if d.changeScenario != nil {
 		if err := d.changeScenario(c, &s); err != nil {
 			return nil, err
@@ -68,10 +79,25 @@ func (d resourceDoubling) run(
 	x := newRun(&s, Options{})
 	x.changeHardware, x.watchedRun.Following = d.changeHardware, following
 	x.portalWindows.Doubled = d.resource == display.PortalWindow
+	return x, nil
+}
+
+// run simulates the rerun of a single cluster.
+func (d resourceDoubling) run(
+	ctx context.Context, c *scenario.Catalog, s scenario.Scenario, following int,
+) (*result.Outcome, error) {
+	x, err := d.newRun(c, s, following)
+	if err != nil {
+		return nil, err
+	}
 	if err := x.build(c); err != nil {
 		return nil, err
 	}
-	out, err := x.runWithWatcher(ctx)
+	return x.runWithWatcher(ctx)
+}
+
+// usableResult returns the result of a rerun, or the reason why its goodput cannot be compared.
+func usableResult(out *result.Outcome, err error) (*result.Result, error) {
 	if err != nil {
 		return nil, err
 	}

@@ -36,10 +36,12 @@ func (x *run) trafficByMessageType(committed int64, from, to counters) (rows []r
 		rest -= b.Airtime - a.Airtime
 	}
 	add(transportTrafficLabel, 0, 0, rest)
-	slices.SortStableFunc(rows, func(a, b result.Traffic) int {
-		return cmp.Or(cmp.Compare(b.AirtimeMSPerReq, a.AirtimeMSPerReq), cmp.Compare(b.BytesPerReq, a.BytesPerReq))
-	})
+	slices.SortStableFunc(rows, byDescendingCost)
 	return rows
+}
+
+func byDescendingCost(a, b result.Traffic) int {
+	return cmp.Or(cmp.Compare(b.AirtimeMSPerReq, a.AirtimeMSPerReq), cmp.Compare(b.BytesPerReq, a.BytesPerReq))
 }
 
 func totalAirtime(from, to counters) (airtime int64) {

@@ -38,7 +38,6 @@ func (s *Scenario) checkFederation() error {
 		{s.Mode != Sim, "federation", "this key needs mode: sim; real sites are separate clusters that portals connect"},
 		{s.Uplink != nil, "uplink", "write the uplink of a federation's sites as federation.uplink"},
 		{s.Gossip != nil, "gossip", unsupported},
-		{s.Explain != "", "explain", unsupported},
 		{s.Trace.Record != "none" || s.Trace.Requests, "trace", unsupported},
 		{s.Window.Precision > 0, "window.precision", "a federation needs a fixed window; set the precision to 0%"},
 		{s.Execution == "shared", "execution", "proofs between ledgers need full execution; leave this key out"},

@@ -52,7 +52,7 @@ func TestBadKeysAreRefused(t *testing.T) {
 		"mode=local":                       "needs mode: sim",
 		"mode=cluster":                     "needs mode: sim",
 		"portals=0":                        "portals relay",
-		"explain=latency":                  "does not support",
+		"trace.requests=true":              "does not support",
 
 		"federation.outages=[{sites: [3]}]":                 "the sites are 1 to 2",
 		"federation.groups=[{sites: [1]}, {sites: [1]}]":    "site 1 is listed twice",
