@@ -40,6 +40,9 @@ func federationRows(f *result.Federation) (rows [][]string) {
 	if p.Unobserved > 0 {
 		add("", "%d ended in blocks that the portals skipped", p.Unobserved)
 	}
+	if p.ArrivedShare != nil {
+		add("arrived in time", "%.1f %% of the remote payments", 100*p.ArrivedShare.Float())
+	}
 	t := p.SettlementMS
 	add("settlement p50, p95, p99, max", "%s, %s, %s, %s ms", formatShort(t.P50), formatShort(t.P95), formatShort(t.P99), formatShort(t.Max))
 	add("uplink bytes", "%s per transaction, %s per remote payment", formatShort(f.UplinkBytesPerReq), formatShort(p.UplinkBytes))

@@ -22,6 +22,8 @@ type Payments struct {
 	Pending    int64 `json:"pending" doc:"not ended when the run ended"`
 	Unobserved int64 `json:"unobserved" doc:"ended in blocks that the portals skipped by a state transfer"`
 
+	ArrivedShare *Fixed `json:"arrived_share,omitempty" doc:"share of the submitted payments, including rejected ones, that were credited within workload.timeout; absent if there were none, or some are unobserved"`
+
 	SettlementMS Latency `json:"settlement_ms" doc:"from submission until a portal of the destination has the credit; pending payments are censored at the end of the run"`
 	CreditedPerS Fixed   `json:"credited_per_s" doc:"credits per second of the window, whenever their payments were submitted"`
 	UplinkBytes  Fixed   `json:"uplink_bytes" null:"no payment was sent" doc:"bytes on all uplinks per payment"`

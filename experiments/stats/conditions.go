@@ -92,6 +92,9 @@ func splitIntoSetups(t *suite.Tuning, by string, groups []*Group) []setup {
 		if use := g.RadioUse(); use != "" && !isUnderPath(by, radiosKey, "client_hosts", "topology", "run") {
 			conditions[radiosKey] = use
 		}
+		if named, ok := conditions["topology"]; ok && g.isSingleClusterBaseline() {
+			conditions["topology"], conditions["boards of"] = g.usedTopology(), named
+		}
 		s := setup{Group: g, system: fmt.Sprint(system), conditions: conditions}
 		if by != "" {
 			if s.system = g.Value(by); s.system == "" {

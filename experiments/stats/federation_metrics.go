@@ -9,9 +9,8 @@ import (
 )
 
 var federationMetrics = []Metric{
-	{"served_share", "Share of requests accepted in time", "", false, fixedMetric(func(r *result.Result) result.Fixed {
-		return result.FixedRatio(max(r.LatencyMS.Count-r.LatencyMS.Censored-r.Rejected, 0), r.LatencyMS.Count)
-	})},
+	{"served_share", "Share of requests accepted in time", "", false, fixedMetric(servedShare)},
+	{"payments_arrived", "Share of payments that arrive in time", "", false, optionalMetric(arrivedShare)},
 	{"uplink_bytes_per_req", "Bytes on the uplinks", "B/op", true, optionalMetric(func(r *result.Result) *result.Fixed {
 		if r.Federation == nil {
 			return nil
@@ -52,6 +51,36 @@ var federationMetrics = []Metric{
 		}
 		return p.RecoveryS.Float() * 1000
 	})},
+}
+
+func servedShare(r *result.Result) result.Fixed {
+	return result.FixedRatio(max(r.LatencyMS.Count-r.LatencyMS.Censored-r.Rejected, 0), r.LatencyMS.Count)
+}
+
+// arrivedShare returns the share of payments between sites that reached their destination within the timeout. In one
+// cluster, a payment arrives when it is executed, and is served like any other transaction.
+func arrivedShare(r *result.Result) *result.Fixed {
+	switch {
+	case r.Federation == nil:
+		return nil
+	case r.Federation.Payments == nil:
+		return new(servedShare(r))
+	}
+	return r.Federation.Payments.ArrivedShare
+}
+
+func (g *Group) isSingleClusterBaseline() bool {
+	f := g.Scenario.Federation
+	return f != nil && f.OneCluster != ""
+}
+
+// usedTopology returns the name of the group's topology. The single-cluster baseline of a federation takes only the
+// boards from the topology that its scenario names.
+func (g *Group) usedTopology() string {
+	if g.isSingleClusterBaseline() && len(g.Records) > 0 {
+		return g.firstResult().Topology
+	}
+	return g.Scenario.Topology
 }
 
 func paymentMetric(f func(*result.Payments) float64) func(*result.Result) (float64, bool) {

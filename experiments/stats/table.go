@@ -81,7 +81,7 @@ func splitByWorkload(groups []*Group) [][]*Group {
 }
 
 // workloadTitle names the workload and the topology of a group.
-func workloadTitle(g *Group) string { return g.Scenario.Workload.App + " on " + g.Scenario.Topology }
+func workloadTitle(g *Group) string { return g.Scenario.Workload.App + " on " + g.usedTopology() }
 
 // coordinateColumns returns the columns that distinguish the groups, followed by a column with the number of runs.
 func coordinateColumns(groups []*Group) []column {

@@ -37,7 +37,7 @@ type Federation struct {
 // New returns the federation of a resolved scenario.
 func New(s *scenario.Scenario) *Federation {
 	f := &Federation{scenario: s, outages: outagesOf(s)}
-	f.meter = newMeter(s.Window, f.outages)
+	f.meter = newMeter(s.Window, s.Workload.Timeout.Std(), f.outages)
 	var hubPortals protocols.Group
 	for i, own := range s.Ledgers() {
 		l := &Ledger{Scenario: own, Chain: uint32(hubChainID + i), federation: f}

@@ -13,6 +13,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
@@ -155,5 +156,30 @@ func TestOneClusterDoesNotServePartitionedSite(t *testing.T) {
 			"federation={sites: 4, outages: [{sites: [3], at: 0s, for: 14s}], one_cluster: "+entry+"}")
 		require.InDelta(t, 0.25, float64(r.TimedOut)/float64(r.LatencyMS.Count), 0.1)
 		require.Empty(t, r.Safety.Violations)
+	}
+}
+
+func TestOneClusterNamesTheTopologyThatItUses(t *testing.T) {
+	r := simulate(t, smallFederation, "topology=site-5ghz", "duration=1s", "federation.one_cluster=portals")
+	require.Equal(t, "federation-sites", r.Topology)
+	require.Empty(t, r.Channels)
+}
+
+func TestPaymentsArriveOnlyIfCreditedInTime(t *testing.T) {
+	metric := func(name string, r *result.Result) float64 {
+		m, err := stats.FindMetric(name)
+		require.NoError(t, err)
+		value, ok := m.Of(r)
+		require.True(t, ok, name)
+		return value
+	}
+	for key, want := range map[string]float64{
+		"federation.outages=[]":                   1,
+		"federation.outages=[{at: 0s, for: 12s}]": 0,
+		"federation.one_cluster=portals":          1,
+	} {
+		r := simulate(t, smallFederation, "workload.timeout=5s", key)
+		require.Equal(t, 1.0, metric("served_share", r), key)
+		require.Equal(t, want, metric("payments_arrived", r), key)
 	}
 }

@@ -62,10 +62,12 @@ const baselineWindow = 2 * time.Second
 // meter measures the payments of the load.
 type meter struct {
 	window  scenario.Window
+	timeout time.Duration
 	pending map[payment]protocols.Time // the time of submission
 
 	// These fields cover the payments that were submitted in the measured window.
 	counts                                  [paymentReturned + 1]int64
+	creditedInTime                          int64
 	settlementTimes                         *hdrhistogram.Histogram
 	settlementSumMicros, maxSettlementNanos int64
 
@@ -77,10 +79,10 @@ type meter struct {
 	recoveryTime                  *result.Seconds
 }
 
-func newMeter(w scenario.Window, outages []outage) *meter {
+func newMeter(w scenario.Window, timeout time.Duration, outages []outage) *meter {
 	m := &meter{
 		window: w, pending: make(map[payment]protocols.Time), settlementTimes: hdrhistogram.New(1, int64(maxSettlementTime), 3),
-		disconnectedAt: math.MaxInt64,
+		disconnectedAt: math.MaxInt64, timeout: timeout,
 	}
 	for _, o := range outages {
 		m.disconnectedAt, m.reconnectedAt = min(m.disconnectedAt, protocols.Time(o.from)), max(m.reconnectedAt, protocols.Time(o.to))
@@ -112,9 +114,14 @@ func (m *meter) countEvent(e event, since protocols.Time) {
 	if e.kind == paymentCredited && m.inWindow(e.at) {
 		m.creditedInWindow++
 	}
-	if m.inWindow(since) {
-		if m.counts[e.kind]++; e.kind == paymentCredited {
-			m.recordSettlement(e.at.Sub(since))
+	if !m.inWindow(since) {
+		return
+	}
+	m.counts[e.kind]++
+	if e.kind == paymentCredited {
+		m.recordSettlement(e.at.Sub(since))
+		if e.at.Sub(since) <= m.timeout {
+			m.creditedInTime++
 		}
 	}
 }
@@ -153,6 +160,9 @@ func (f *Federation) Payments(now protocols.Time, skipped bool) *result.Payments
 		}
 	}
 	p.Unobserved = p.Sent - p.Credited - p.Returned - p.Pending
+	if submitted := m.counts[paymentSubmitted]; submitted > 0 && p.Unobserved == 0 {
+		p.ArrivedShare = new(result.FixedRatio(m.creditedInTime, submitted))
+	}
 	if p.SettlementMS = result.Summarise(m.settlementTimes, m.settlementSumMicros, m.maxSettlementNanos, p.Pending); p.SettlementMS.Count > 0 {
 		p.SettlementMS.Mean *= result.Millis(time.Microsecond) // back to ns; a sum in ns could overflow
 	}

@@ -97,15 +97,15 @@ profiles:
       320 payments/s: {workload.rate: 20/s, federation.sites: 16}
   full:
     runs[0].matrix: {variant: {federation: {}}, federation.sites: [64, 256]}
-columns: [replicas, served_share, settlement_p50, settlement_p99, payments_credited, uplink_bytes_per_req, hub_busy, backlog_recovery]
+columns: [replicas, served_share, payments_arrived, settlement_p50, settlement_p99, payments_credited, uplink_bytes_per_req, hub_busy, backlog_recovery]
 figures:
   - name: overview
     title: "A federation and one PBFT cluster across the same sites"
     kind: grid
-    of: [goodput, downtime]
+    of: [downtime, arrivals]
     names:
-      goodput: 10 transactions/s offered per site
-      downtime: Failing uplinks
+      downtime: Transactions answered within 5 s
+      arrivals: Payments that arrive within 5 s
       federation: Federation
       each: "One cluster, a validator per site"
       four: One cluster of four
@@ -133,6 +133,17 @@ figures:
     x_label: Uplink downtime (%)
     y: served_share
     y_label: Share served
+    y_max: 1.05
+  - name: arrivals
+    title: "Payments between sites that arrive within 5 s while the uplinks fail independently"
+    kind: metric-axis
+    by: variant
+    where: {run: [downtime, cluster-downtime]}
+    names: {federation: Federation, each: "One cluster, a validator per site", four: "One cluster of four"}
+    x: federation.downtime
+    x_label: Uplink downtime (%)
+    y: payments_arrived
+    y_label: Share arrived
     y_max: 1.05
   - name: settlement
     title: "Time until a remote payment is credited"
