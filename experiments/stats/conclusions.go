@@ -35,14 +35,14 @@ func (c Card) Conclusions() []string {
 	if !c.Compares() || slices.ContainsFunc(c.Scores, func(s Score) bool { return s.peak == nil }) {
 		return nil
 	}
-	peaks := c.rankBy(func(s *Score) *measurement { return s.peak })
+	peaks := c.comparablePeaks()
 	latencies := c.rankBy(func(s *Score) *measurement { return s.latency })
 	slices.Reverse(latencies)
 	var out []string
 	if unsafe := slices.DeleteFunc(slices.Clone(peaks), func(e rankedRow) bool { return e.score.safety != violatedText }); len(unsafe) > 0 {
 		out = append(out, "Safety was violated in runs of "+joinWithAnd(rowNames(unsafe))+".")
 	}
-	out = append(out, fmt.Sprintf("Peak %s (%s): %s", c.Rate(), sizesText(peaks), rankingText(peaks, "ops/s"))+shapeCaveats(peaks))
+	out = append(out, c.rateSentence("", peaks)+shapeCaveats(peaks))
 	out = append(out, outcomeSentence(peaks)...)
 	if len(latencies) > 1 {
 		loads := ""
@@ -67,6 +67,35 @@ func (c Card) Conclusions() []string {
 		}
 	}
 	return append(out, c.faultSentences(func(s *Score) string { return s.Of })...)
+}
+
+// comparablePeaks ranks the rows by their peaks. If no row reached its peak, the row that ran the heaviest load would
+// lead. The rows are then ranked at the highest number of devices that all of them ran, if there is such a number.
+func (c Card) comparablePeaks() []rankedRow {
+	if slices.ContainsFunc(c.Scores, func(s Score) bool { return !s.LowerBound }) {
+		return c.peaks()
+	}
+	list := atMaxCommonDevices(c)[0].peaks()
+	for i := range list {
+		bound := *list[i].measurement
+		bound.isLowerBound = true
+		list[i].measurement = &bound
+	}
+	return list
+}
+
+// rateSentence compares the throughput of the rows. It speaks of peaks only if the loads could have reached them. The
+// qualifier follows the name of the rate.
+func (c Card) rateSentence(qualifier string, list []rankedRow) string {
+	rate, sizes := capitalise(c.Rate())+qualifier, sizesText(list)
+	if servedOfferedLoad(list) {
+		return fmt.Sprintf("%s (%s): %s.", rate, sizes, servedText(list))
+	}
+	idle := slices.ContainsFunc(list, func(e rankedRow) bool { return e.medianGroup.GeneratorLimited() })
+	if exact, load := atCommonLoad(list); load != "" && !idle {
+		return fmt.Sprintf("%s with %s (%s): %s", rate, load, sizes, rankingText(exact, "ops/s"))
+	}
+	return fmt.Sprintf("Peak %s%s (%s): %s", c.Rate(), qualifier, sizes, rankingText(list, "ops/s"))
 }
 
 // rankedRow is one row's measurement in a ranking.
@@ -207,7 +236,7 @@ func (c Card) largestSizeSentence() string {
 	if len(list) < 2 {
 		return ""
 	}
-	text := fmt.Sprintf("Peak %s at the largest size (%s): %s", c.Rate(), sizesText(list), rankingText(list, "ops/s"))
+	text := c.rateSentence(" at the largest size", list)
 	if absent := c.namesAbsentFrom(list, func(s *Score) string { return s.Of }); absent != "" {
 		text += " That size has no usable run of " + absent + "."
 	}
@@ -225,8 +254,15 @@ func (c Card) namesAbsentFrom(list []rankedRow, name func(*Score) string) string
 	return joinWithAnd(absent)
 }
 
-// limitingFactorsSentence describes the limiting factor of each row at its peak.
+// causeUnreachedPeak is the limiting factor of a row whose loads were too light.
+const causeUnreachedPeak = "the peak may lie beyond the offered load"
+
+// limitingFactorsSentence describes the limiting factor of each row at its peak. It returns "" if only the load limited
+// the rows, which the sentence on their throughput already states.
 func limitingFactorsSentence(subject string, peaks []rankedRow) string {
+	if servedOfferedLoad(peaks) {
+		return ""
+	}
 	type limited struct{ cause, row string }
 	var list []limited
 	for _, e := range peaks {
@@ -242,7 +278,7 @@ func limitingFactorsSentence(subject string, peaks []rankedRow) string {
 		}
 		parts = append(parts, same[0].cause+" for "+joinWithAnd(rows))
 	}
-	if len(parts) == 0 {
+	if !slices.ContainsFunc(list, func(l limited) bool { return l.cause != causeUnreachedPeak }) {
 		return ""
 	}
 	return subject + ": " + strings.Join(parts, "; ") + "."
@@ -283,7 +319,7 @@ func (m *measurement) limitingFactor() (cause, detail string) {
 	case m.medianGroup.GeneratorLimited():
 		return "the load generator left clients idle", detail
 	case m.isLowerBound:
-		return "the peak may lie beyond the offered load", detail
+		return causeUnreachedPeak, detail
 	case v.BottleneckPermille >= 0:
 		return "no replica is near saturation", detail
 	}

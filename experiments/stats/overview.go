@@ -54,6 +54,7 @@ func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Secti
 			return inFirstRun(c) || c.hasComparablePeaks() || s.hasFaultRuns() && c.groups[0].Scenario.Gossip == nil
 		})...)
 	}
+	explainUnreachedPeaksOnce(sentences)
 	return table, sentences
 }
 
@@ -111,7 +112,7 @@ func peakTable(cards []Card) Section {
 		own[0] = "ops/s"
 	}
 	t := Section{
-		Title:  cards[0].rateTitle() + " in ops/s, and lowest median latency",
+		Title:  headlineTitle(cards) + " in ops/s, and lowest median latency",
 		Header: slices.Concat([]string{"protocol", "n", "f"}, own, []string{"latency, ms"}),
 	}
 	if common != "" {
@@ -127,7 +128,8 @@ func peakTable(cards []Card) Section {
 			cells = append(cells, cell{&c.Scores[j], i})
 		}
 	}
-	if slices.ContainsFunc(cells, func(c cell) bool { return c.LowerBound }) {
+	served := allServedOfferedLoad(cards)
+	if !served && slices.ContainsFunc(cells, func(c cell) bool { return c.LowerBound }) {
 		t.Title += "; ≥ marks a peak that the loads did not reach"
 	}
 	key := func(c cell) []string { return append([]string{c.label()}, c.peak.medianGroup.sizeCells()...) }
@@ -136,6 +138,9 @@ func peakTable(cards []Card) Section {
 		lowest, highest := row[0].LatencyMS, row[0].LatencyMS
 		for _, c := range row {
 			peaks[c.column] = c.peak.text()
+			if served {
+				peaks[c.column] = display.Number(c.peak.median)
+			}
 			if rate := c.outcomeRateText(); rate != "" {
 				peaks[c.column] += " (" + rate + ")"
 			}

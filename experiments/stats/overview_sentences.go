@@ -18,8 +18,8 @@ func comparisonSentences(headline, others []Card) []string {
 		peaks = append(peaks, c.peaks()...)
 	}
 	out := []string{
-		headline[0].rateTitle() + ": " + joinCardVerdicts(headline, func(c Card) string { return leadersText(c.peaks()) }) +
-			shapeCaveats(peaks),
+		headlineTitle(headline) + ": " +
+			joinCardVerdicts(headline, func(c Card) string { return peakLeadersText(c.peaks()) }) + shapeCaveats(peaks),
 		"Latency: " + joinCardVerdicts(headline, Card.latencyLeadersText),
 	}
 	out = append(out, rankingCaveats(headline)...)
@@ -69,7 +69,7 @@ func scalingSentences(cards []Card) (out []string) {
 		}
 		out = []string{c.scalingSentence("Largest cluster", setting, largest)}
 		if len(found) > 1 {
-			if slices.ContainsFunc(found, func(e rankedRow) bool { return e.medianGroup.Scenario.N < e.score.MostReplicas }) {
+			if slices.ContainsFunc(found, func(e rankedRow) bool { return e.medianGroup.Scenario.N < e.score.maxReplicas }) {
 				out = slices.Insert(out, 0, c.scalingSentence("Peak with more replicas", setting, found))
 			}
 			break
@@ -108,11 +108,29 @@ func (c Card) latencyLeadersText() string {
 // maxListedTies is the maximum number of tied rows that a sentence lists by name.
 const maxListedTies = 4
 
+const noRanking, unreachedPeaksReason = "no ranking", ", as not all peaks were reached"
+
+// explainUnreachedPeaksOnce removes unreachedPeaksReason from all sentences but the first that has it.
+func explainUnreachedPeaksOnce(sentences []string) {
+	first := slices.IndexFunc(sentences, func(s string) bool { return strings.Contains(s, unreachedPeaksReason) })
+	for i := first + 1; i < len(sentences); i++ {
+		sentences[i] = strings.ReplaceAll(sentences[i], unreachedPeaksReason, "")
+	}
+}
+
+// peakLeadersText is like leadersText, for a ranking by throughput.
+func peakLeadersText(list []rankedRow) string {
+	if len(list) > 1 && servedOfferedLoad(list) {
+		return servedText(list)
+	}
+	return leadersText(list)
+}
+
 // leadersText names the rows that tie with the first row. It gives no ranking if an unreached peak could change the
 // order.
 func leadersText(list []rankedRow) string {
 	if len(list) < 2 {
-		return "no ranking"
+		return noRanking
 	}
 	var tied []string
 	for i, e := range list {
@@ -120,7 +138,7 @@ func leadersText(list []rankedRow) string {
 			tied = append(tied, e.score.label())
 		}
 		if i > 0 && (e.isLowerBound || list[0].isLowerBound && len(tied) > 1) {
-			return "no ranking, as not all peaks were reached"
+			return noRanking + unreachedPeaksReason
 		}
 	}
 	switch slices.Sort(tied); {
@@ -204,7 +222,7 @@ func (c Card) scalingSentence(subject, setting string, list []rankedRow) string 
 	if load != "" {
 		subject += " with " + load
 	} else if !slices.ContainsFunc(list, func(e rankedRow) bool { return !sameNOrF(e.medianGroup.Scenario, first) }) {
-		values += "; " + leadersText(list)
+		values += "; " + peakLeadersText(list)
 	}
 	if absent := c.namesAbsentFrom(list, (*Score).label); absent != "" {
 		values += "; no such run of " + absent
@@ -229,7 +247,7 @@ func (c Card) peakSentence(headline []Card) string {
 	if c.fixedLoadName != "" {
 		own[0] += ", with " + c.fixedLoadName
 	}
-	text := fmt.Sprintf("%s: %s; %s.", capitalise(own[0]), values, leadersText(list))
+	text := fmt.Sprintf("%s: %s; %s.", capitalise(own[0]), values, peakLeadersText(list))
 	if slices.ContainsFunc(c.cardsWithOtherShape(headline), c.hasDifferentRanking) {
 		text += " The ranking differs from the table's."
 	}

@@ -42,7 +42,8 @@ type Score struct {
 	// requests at the peak.
 	LowerBound, MostlyBackup bool
 	// Scalability is the peak at size MostReplicas divided by the peak at size Replicas. If a peak was not reached,
-	// Scalability may instead compare the two sizes at the same load.
+	// Scalability may instead compare the two sizes at the same load. MostReplicas is the largest size that the card's
+	// rows have in common, or the row's own largest size if they have none.
 	Scalability  float64
 	MostReplicas int
 	// The field Attacks counts the attacks for which a fault-free baseline was run. The field Survived counts the attacks
@@ -61,6 +62,9 @@ type Score struct {
 	// peakAtMaxSearchedSize is the peak at the largest cluster size for which the number of clients was searched
 	// ("clients: [auto]"). It is nil unless that size exceeds the smallest size.
 	peakAtMaxSearchedSize *measurement
+	// scaledPeak is the peak at size MostReplicas. maxReplicas is the row's largest size, which may exceed that size.
+	scaledPeak  *measurement
+	maxReplicas int
 	// scalabilityLoadName names the load at which Scalability compares the sizes; "" if it compares peaks.
 	scalabilityLoadName string
 	faultModel, safety  string
@@ -214,6 +218,7 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 		smallest[i] = filterSameSize(row, slices.MinFunc(row, bySize))
 	}
 	sharedLoads, sameLoads := keepCommonKeys(smallest, (*Group).loadLevel)
+	scaled := largestCommonSize(faultFree, smallest)
 	card := Card{SameLoads: sameF && sameLoads}
 	for i, row := range rows {
 		peak, none := peakOf(smallest[i]), math.NaN()
@@ -229,7 +234,9 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 			s.LatencyMS = s.latency.median
 		}
 		if most := slices.MaxFunc(faultFree[i], bySize); most.Scenario.N > s.Replicas {
-			s.setScalability(smallest[i], filterSameSize(faultFree[i], most))
+			s.maxReplicas = most.Scenario.N
+			s.peakAtMaxSize = peakOf(filterSameSize(faultFree[i], most))
+			s.setScalability(smallest[i], scaled[i])
 		}
 		if found := filter(faultFree[i], func(g *Group) bool { return isClientSearch(g.Axes) && g.Scenario.N > s.Replicas }); len(found) > 0 {
 			s.peakAtMaxSearchedSize = peakOf(filterSameSize(found, slices.MaxFunc(found, bySize)))
@@ -240,14 +247,43 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 	return card
 }
 
+// largestCommonSize returns each row's groups at the largest size that all rows ran, so that their scalability covers
+// the same range. Sizes match by n or by f, whichever reaches the larger cluster. A row with no size above its entry in
+// smallest gets nil and does not restrict the others. Rows without a common size get their own largest size.
+func largestCommonSize(rows, smallest [][]*Group) [][]*Group {
+	var larger [][]*Group
+	var indexes []int
+	for i, row := range rows {
+		groups := filter(row, func(g *Group) bool { return g.Scenario.N > smallest[i][0].Scenario.N })
+		if len(groups) > 0 {
+			larger = append(larger, groups)
+			indexes = append(indexes, i)
+		}
+	}
+	out := make([][]*Group, len(rows))
+	if len(larger) == 0 {
+		return out
+	}
+	maxN := func(rows [][]*Group) int { return slices.MaxFunc(slices.Concat(rows...), bySize).Scenario.N }
+	common, shareN := keepCommonKeys(larger, func(g *Group) int64 { return int64(g.Scenario.N) })
+	commonF, shareF := keepCommonKeys(larger, func(g *Group) int64 { return int64(g.Scenario.F) })
+	if shareF && (!shareN || maxN(commonF) > maxN(common)) {
+		common = commonF
+	}
+	for i, row := range common {
+		out[indexes[i]] = filterSameSize(row, slices.MaxFunc(row, bySize))
+	}
+	return out
+}
+
 // setScalability divides the peak of the largest cluster by the peak of the smallest. If the largest cluster did not
 // reach its peak, that ratio may mostly reflect the choice of loads. In that case both clusters are compared at the
 // largest cluster's heaviest load, provided that the smallest cluster also ran with that load.
 func (s *Score) setScalability(smallest, largest []*Group) {
-	s.MostReplicas, s.peakAtMaxSize = largest[0].Scenario.N, peakOf(largest)
-	s.Scalability = quotient(s.peakAtMaxSize.median, s.peak.median)
+	s.MostReplicas, s.scaledPeak = largest[0].Scenario.N, peakOf(largest)
+	s.Scalability = quotient(s.scaledPeak.median, s.peak.median)
 	heaviest := slices.MaxFunc(largest, byLoad)
-	if !s.peakAtMaxSize.isLowerBound || !s.peak.isLowerBound && s.peak.medianGroup.loadLevel() <= heaviest.loadLevel() {
+	if !s.scaledPeak.isLowerBound || !s.peak.isLowerBound && s.peak.medianGroup.loadLevel() <= heaviest.loadLevel() {
 		return
 	}
 	if i := slices.IndexFunc(smallest, func(g *Group) bool { return g.loadLevel() == heaviest.loadLevel() }); i >= 0 {

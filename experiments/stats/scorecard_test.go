@@ -328,3 +328,27 @@ runs:
 		assert.Regexp(t, `: alpha best 900.*; `+c.listed, scalingSentences(cards)[0], name)
 	}
 }
+
+func TestScalabilityCoversACommonRange(t *testing.T) {
+	for name, c := range map[string]struct {
+		alpha, beta string
+		want        []string
+	}{
+		"equal n":            {"n: [4, 10, 31]", "n: [4, 10]", []string{"0.40 (n 4 to 10)", "0.40 (n 4 to 10)"}},
+		"equal f":            {"f: [1, 2, 3, 5]", "f: [1, 2, 3]", []string{"0.40 (n 4 to 10)", "0.43 (n 3 to 7)"}},
+		"a row has one size": {"f: [1, 2, 3]", "f: [1]", []string{"0.40 (n 4 to 10)", "-"}},
+		"nothing in common":  {"f: [1, 3]", "f: [1, 2]", []string{"0.40 (n 4 to 10)", "0.60 (n 3 to 5)"}},
+	} {
+		groups := syntheticGroups(t, fmt.Sprintf(`
+suite: s
+base: {protocol: alpha}
+matrix: {protocol: [alpha], clients: [1, 2], %s}
+runs: [{name: other, matrix: {protocol: [beta], clients: [1, 2], %s}}]
+`, c.alpha, c.beta), func(_ *suite.Cell, r *result.Result) { r.GoodputTPS = 1000e6 / result.Fixed(r.N) })
+		var got []string
+		for _, s := range Scorecards(nil, "", groups)[0].Scores {
+			got = append(got, s.scalabilityText())
+		}
+		assert.Equal(t, c.want, got, name)
+	}
+}

@@ -55,9 +55,10 @@ func ScoreNote(cards []Card) string {
 		note += " Energy omits radios and devices."
 	}
 	if some(func(s Score) bool { return s.peakAtMaxSize != nil }) {
-		note += " Scalability is the peak of the largest size over that of the smallest; where it names a load, a peak was not reached and it compares that load."
+		note += " Scalability is the peak at the largest common size over the peak at the smallest; " +
+			"where it names a load, a peak was not reached and it compares that load."
 	}
-	if some(func(s Score) bool { return s.LowerBound || s.peakAtMaxSize != nil && s.peakAtMaxSize.isLowerBound }) {
+	if some(func(s Score) bool { return s.LowerBound || s.scaledPeak != nil && s.scaledPeak.isLowerBound }) {
 		note += " ≥ and ≤ mark bounds, where the loads did not reach a peak."
 	}
 	if some(func(s Score) bool { return strings.HasPrefix(s.scalabilityText(), "~") }) {
@@ -73,13 +74,17 @@ func ScoreNote(cards []Card) string {
 		note += fmt.Sprintf(" Values tie if they differ by at most %s (%s with fewer than %d seeds) or their ranges over the seeds overlap.",
 			formatPercent(noiseTolerance), formatPercent(2*noiseTolerance), minSeedsForRange)
 	}
+	var unequal, unranked []string
 	for _, c := range cards {
 		if !c.SameLoads {
-			note += " The rows" + strings.TrimSuffix(" of "+c.Title, " of ") + " have no size and load in common."
+			unequal = append(unequal, strings.TrimSuffix(" of "+c.Title, " of "))
 		}
-		note = strings.Join(append([]string{note}, c.Unranked...), " ")
+		unranked = append(unranked, c.Unranked...)
 	}
-	return note
+	if unequal != nil {
+		note += " The rows" + strings.Join(unequal, ", and") + " have no size and load in common."
+	}
+	return strings.Join(append([]string{note}, unranked...), " ")
 }
 
 // nameWithBackupShare returns the name of the row. If the Backup instance served most requests in the measurement m,
@@ -106,7 +111,7 @@ func (s *Score) scalabilityText() string {
 		return "-"
 	}
 	bound, load := "", ""
-	switch above := s.peakAtMaxSize != nil && s.peakAtMaxSize.isLowerBound; {
+	switch above := s.scaledPeak != nil && s.scaledPeak.isLowerBound; {
 	case s.scalabilityLoadName != "":
 		load = " at " + s.scalabilityLoadName
 	case above && s.LowerBound:
@@ -121,5 +126,5 @@ func (s *Score) scalabilityText() string {
 		share = fmt.Sprintf("%.2g", s.Scalability)
 	}
 	return fmt.Sprintf("%s%s (n %d to %d%s)%s", bound, share, s.Replicas, s.MostReplicas, load,
-		s.backupShareNote(s.peakAtMaxSize))
+		s.backupShareNote(s.scaledPeak))
 }
