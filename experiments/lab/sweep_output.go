@@ -134,5 +134,5 @@ func describeFailuresBriefly(rep *sweep.Report) string {
 	if rep.Interrupted {
 		return "interrupted; run the same command again to resume"
 	}
-	return "not every cell, claim and threshold passed; --details lists all failures"
+	return "not every cell, claim and threshold passed; see --details"
 }

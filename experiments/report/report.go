@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/figure"
+	"github.com/edgebft/edgebft/experiments/internal/summary"
 	"github.com/edgebft/edgebft/experiments/internal/tune"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -85,6 +86,9 @@ type pageView struct {
 	JS                            template.JS
 	Verdicts                      []statusBadge
 	Overview                      conclusion
+	// Alerts holds the failed claims and the warnings. MainFigure is the first figure with data; Figures omits it.
+	Alerts     []string
+	MainFigure *figureView
 	// Omitted is a note on how many runs are left out of the figures and conclusions.
 	Omitted     string
 	Conclusions []conclusion
@@ -152,14 +156,22 @@ func HTML(in Input) ([]byte, error) {
 		}
 		v.Figures = append(v.Figures, fv)
 	}
-	v.Overview.Section, v.Overview.Sentences = stats.Overview(in.Catalog, in.Suite, in.Groups)
+	if i := slices.IndexFunc(v.Figures, func(f figureView) bool { return f.SVG != "" }); i >= 0 {
+		first := v.Figures[i]
+		v.MainFigure = &first
+		v.Figures = slices.Delete(v.Figures, i, i+1)
+	}
+	v.Overview.Section, v.Overview.Sentences = summary.Overview(in.Catalog, in.Suite, in.Groups)
+	v.Alerts = summary.Alerts(in.Groups, in.Claims, in.Breaches)
 	v.Omitted = stats.Omitted(in.Records, in.Groups)
 	cards := stats.SuiteScorecards(in.Catalog, in.Suite, in.Groups)
 	if slices.ContainsFunc(cards, stats.Card.Compares) {
+		sentences := summary.Conclusions(cards)
 		for i, s := range stats.ScoreSections(cards) {
-			v.Conclusions = append(v.Conclusions, conclusion{s, cards[i].Conclusions()})
+			v.Conclusions = append(v.Conclusions, conclusion{s, sentences[i]})
 		}
 		v.CardNote = strings.TrimSpace(stats.ScoreNote(cards) + " " + in.FaultNote)
+		in.FaultNote = "" // the page states it once
 		for _, s := range in.Statuses {
 			if slices.Contains([]store.Status{store.Status(result.Invalid), store.Status(result.Failed), store.Missing, store.Corrupt}, s.Status) {
 				v.Unusable++

@@ -111,11 +111,14 @@ func TestReport(t *testing.T) {
 
 	// The sections are in order of importance.
 	at := -1
-	for _, id := range []string{"figures", "summary", "conclusions", "problems", "claims", "tables", "provenance", "commands"} {
+	for _, id := range []string{"summary", "figures", "conclusions", "problems", "claims", "tables", "provenance", "commands"} {
 		i := strings.Index(page, `<section id="`+id+`">`)
 		require.Greater(t, i, at, id)
 		at = i
 	}
+	opening, _, _ := strings.Cut(page, `<section id="figures">`)
+	require.Contains(t, opening, `<figure id="fig-tput-latency">`)
+	require.Contains(t, opening, "Failed claims: C2.")
 	require.Equal(t, 6, strings.Count(page, `<svg class="figure"`))
 	require.Contains(t, page, "safety violated: agreement")
 	require.Contains(t, page, "invalid, failed or missing (2) are not part of these conclusions")

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/edgebft/edgebft/experiments/internal/summary"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/stats"
 )
@@ -100,9 +101,9 @@ func writeChapter(w io.Writer, heading string, sections []stats.Section, note st
 
 func writeConclusions(w io.Writer, cards []stats.Card) {
 	fmt.Fprint(w, "\n== Conclusions ==")
-	for _, c := range cards {
-		fmt.Fprintf(w, "\n%s\n", c.Title)
-		for _, sentence := range c.Conclusions() {
+	for i, sentences := range summary.Conclusions(cards) {
+		fmt.Fprintf(w, "\n%s\n", cards[i].Title)
+		for _, sentence := range sentences {
 			fmt.Fprintln(w, wrap("- "+sentence, textWidth, "  "))
 		}
 	}

@@ -21,8 +21,43 @@ import (
 // WriteTable prints a human-readable table. If w is a terminal that is too narrow, the last column is wrapped.
 func WriteTable(w io.Writer, header []string, rows [][]string) error {
 	if width := terminalWidth(w); width > 0 {
-		rows = wrapLastColumn(header, rows, width)
+		return writeFittedTable(w, header, rows, width)
 	}
+	return writePaddedTable(w, header, rows)
+}
+
+// writeFittedTable prints a table for a terminal with the given number of columns.
+func writeFittedTable(w io.Writer, header []string, rows [][]string, width int) error {
+	var padded, fitted strings.Builder
+	if err := writePaddedTable(&padded, header, wrapLastColumn(header, rows, width)); err != nil {
+		return err
+	}
+	for line := range strings.Lines(padded.String()) {
+		fitted.WriteString(fitLine(strings.TrimRight(line, " \n"), width) + "\n")
+	}
+	_, err := io.WriteString(w, fitted.String())
+	return err
+}
+
+// fitLine shortens a table's rule to the width. It moves a long last word, such as a hash, left into the padding
+// before it, because a word that is broken across lines cannot be copied.
+func fitLine(line string, width int) string {
+	excess := utf8.RuneCountInString(line) - width
+	if excess <= 0 {
+		return line
+	}
+	if strings.Trim(line, "─") == "" {
+		return strings.Repeat("─", width)
+	}
+	lastWord := strings.LastIndexByte(line, ' ') + 1
+	if !strings.HasSuffix(line[:lastWord], strings.Repeat(" ", excess+2)) {
+		return line
+	}
+	return line[:lastWord-excess] + line[lastWord:]
+}
+
+// writePaddedTable prints a table whose lines all have the same length.
+func writePaddedTable(w io.Writer, header []string, rows [][]string) error {
 	t := tablewriter.NewTable(w,
 		tablewriter.WithHeaderAutoFormat(tw.Off),
 		tablewriter.WithHeaderAlignment(tw.AlignLeft),
