@@ -127,7 +127,7 @@ func distinctRevisions(records []*store.Record) []string {
 	return seen
 }
 
-// drawFigures writes the figures and returns them with the names of their files.
+// drawFigures writes the figures and the tables, and returns the figures with the names of their files.
 func drawFigures(x *openedSuite, o DrawOptions) ([]*figure.Rendered, []string, error) {
 	records, groups, err := x.readGroups()
 	if err != nil {
@@ -154,7 +154,7 @@ func drawFigures(x *openedSuite, o DrawOptions) ([]*figure.Rendered, []string, e
 		}
 		written = append(written, names...)
 	}
-	return rendered, written, nil
+	return rendered, written, x.writeTables(rendered, groups, o.Figure == "")
 }
 
 // checkFigureOverwrite returns an error if an empty figure would replace a figure with data points.

@@ -222,7 +222,11 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		return err
 	}
 	if n := countStaleRecords(rep.Records, x.env); n > 0 {
-		fmt.Fprintf(w.Err, "%d of %d results depend on code that has changed since; --rerun stale renews them\n", n, len(rep.Records))
+		format := "%d of %d results depend on code that has changed since; --rerun stale renews them\n"
+		if o.Summary { // fit 80 columns
+			format = "%d of %d results predate changes to the code; --rerun stale renews them\n"
+		}
+		fmt.Fprintf(w.Err, format, n, len(rep.Records))
 	}
 	code := rep.ExitCode()
 	out := sweepOutput{Store: x.store.Dir, ExitCode: code, Interrupted: rep.Interrupted, Cells: rep.Cells, Claims: claimsForJSON(rep.Claims), Compared: publishedComparisons(rep.Compared), Breaches: breachesForJSON(rep.Breaches)}
@@ -237,7 +241,8 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		} else if !w.JSON && o.Summary {
 			fmt.Fprintf(w.Out, "report   %s\n", out.Report)
 		} else if !w.JSON {
-			fmt.Fprintf(w.Out, "\nresults  %s\nfigures  %s (%d files)\nreport   %s\n", out.Store, filepath.Join(x.store.Dir, "figures"), len(out.Figures), out.Report)
+			fmt.Fprintf(w.Out, "\nresults  %s\nfigures  %s (%d files)\ntables   %s\nreport   %s\n",
+				out.Store, filepath.Join(x.store.Dir, "figures"), len(out.Figures), x.tablesDir(), out.Report)
 		}
 	}
 	if !w.JSON && o.Summary && out.Report == "" {

@@ -74,11 +74,13 @@ func existingFigures(dir, inputsHash string) []string {
 	return names
 }
 
-// writeFiguresAndReport writes the figures and the report of a sweep, unless they are up to date.
+// writeFiguresAndReport writes the figures, the tables and the report of a sweep, unless they are up to date.
 func writeFiguresAndReport(x *openedSuite, records []*store.Record, out *sweepOutput) error {
 	page, dir := filepath.Join(x.store.Dir, "report.html"), filepath.Join(x.store.Dir, "figures")
 	inputsHash := x.figureInputsHash(records)
-	if _, err := os.Stat(page); err == nil {
+	_, pageErr := os.Stat(page)
+	_, tablesErr := os.Stat(x.tablesDir())
+	if pageErr == nil && tablesErr == nil {
 		if out.Figures = existingFigures(dir, inputsHash); out.Figures != nil {
 			out.Report = page
 			return nil

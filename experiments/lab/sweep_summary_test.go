@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -38,10 +39,32 @@ func TestSummaryFitsOneScreen(t *testing.T) {
 		require.NoError(t, sweep.WriteSummary(w.Out, x.catalog, x.suite, rep))
 		require.LessOrEqual(t, strings.Count(out.String(), "\n"), 36, name)
 		for line := range strings.SplitSeq(out.String(), "\n") {
-			require.LessOrEqual(t, utf8.RuneCountInString(line), 100, line)
+			require.LessOrEqual(t, utf8.RuneCountInString(line), 80, line)
 		}
 		require.Contains(t, out.String(), "violation: ", name)
 	}
+}
+
+func TestWideSummaryKeepsItsLatencyColumn(t *testing.T) {
+	_, o := tempSuite(t, "wide.yaml", `
+suite: wide
+base: {f: 1, workload: {kind: closed}}
+matrix: {protocol: [chain, xpaxos], workload.app: [auctions, channels, registrations, savs]}`)
+	w, out := newCapturingIO()
+	x, err := openSuite(w, o)
+	require.NoError(t, err)
+	rep := &sweep.Report{}
+	for _, c := range x.cells {
+		r, m := result.New(c.Scenario), store.NewManifest(c.Scenario, "wide", c.Axes, x.env)
+		r.Committed, r.GoodputTPS, m.State = 1, 123456e6, string(result.OK)
+		r.Outcomes = []result.WorkloadOutcome{{Name: "settled", Count: 1, PerS: 12345e6}}
+		rep.Records = append(rep.Records, &store.Record{Manifest: m, Result: r})
+	}
+	rep.Groups, err = stats.Groups(rep.Records)
+	require.NoError(t, err)
+	require.NoError(t, sweep.WriteSummary(w.Out, x.catalog, x.suite, rep))
+	require.Regexp(t, `\nChain +4 +1( +≥?123,456){4} +\S+\n`, out.String())
+	require.NotContains(t, out.String(), "In brackets")
 }
 
 func TestEmbeddedSuitesAcceptOverrides(t *testing.T) {
@@ -69,5 +92,21 @@ func TestChangedSuiteHasItsOwnResults(t *testing.T) {
 		o.Set = set
 		require.NoError(t, SweepStatus(w, o))
 		require.Contains(t, out.String(), want)
+	}
+}
+
+func TestSweepWritesTables(t *testing.T) {
+	_, o := tempSuite(t, "tiny.yaml", tinySuite+"matrix: {seed: {count: 5}}\n")
+	w, _ := newCapturingIO()
+	dir := filepath.Join(o.Results, "tiny", "tables")
+	for range 2 { // the second sweep finds its figures up to date
+		require.NoError(t, os.RemoveAll(dir))
+		require.NoError(t, Sweep(t.Context(), w, o))
+		for _, name := range []string{"results", "summary", "figure-tput-latency"} {
+			require.FileExists(t, filepath.Join(dir, name+".tex"))
+		}
+		bounds := readCSVColumn(t, filepath.Join(dir, "results.csv"), "Goodput (ops/s) low")
+		require.Len(t, bounds, 1)
+		require.NotEmpty(t, bounds[0])
 	}
 }

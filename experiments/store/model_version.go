@@ -114,7 +114,7 @@ func (s *Store) archiveToModelDir(x *Suite) error {
 	if err := s.addModelDir(x); err != nil {
 		return err
 	}
-	for _, name := range []string{"figures", "report.html", "ARTIFACT.md", "index.csv", "index.bench"} {
+	for _, name := range []string{"figures", "tables", "report.html", "ARTIFACT.md", "index.csv", "index.bench"} {
 		from, to := filepath.Join(s.Dir, name), filepath.Join(s.ModelDir(x.ModelVersion), name)
 		_, err := os.Lstat(to)
 		if err == nil {
