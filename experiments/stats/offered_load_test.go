@@ -26,7 +26,8 @@ func TestServedLoadIsNotRanked(t *testing.T) {
 			}
 		})
 		table, sentences := Overview(nil, s, groups)
-		for _, got := range []string{fmt.Sprint(table, sentences), fmt.Sprint(Scorecards(nil, "", groups)[0].Conclusions())} {
+		conclusions := Scorecards(nil, "", groups)[0].Conclusions()
+		for _, got := range []string{fmt.Sprint(table, sentences), fmt.Sprint(conclusions)} {
 			require.Equal(t, served, strings.Contains(got, "every series served the offered load (100/s)"), got)
 			require.Equal(t, !served, strings.Contains(strings.ToLower(got), "peak"), got)
 		}

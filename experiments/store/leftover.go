@@ -98,7 +98,8 @@ func (s *Store) RemoveDead() (int, error) {
 // removeDeadTempFiles removes the unfinished derived files (indexes, figures) of dead processes.
 func (s *Store) removeDeadTempFiles() error {
 	host, _ := os.Hostname()
-	for _, dir := range []string{s.Dir, filepath.Join(s.Dir, "figures"), filepath.Join(s.Dir, "tables"), filepath.Dir(s.Dir)} {
+	dirs := []string{s.Dir, filepath.Join(s.Dir, "figures"), filepath.Join(s.Dir, "tables"), filepath.Dir(s.Dir)}
+	for _, dir := range dirs {
 		names, err := hidden.Glob(dir, tmpPrefix+"*")
 		if err != nil {
 			return err

@@ -70,7 +70,7 @@ func pivot(p *figure.Panel) table {
 				rows[at] = slices.Repeat([]cell{{missing: true}}, 1+len(p.Series))
 				rows[at][0] = cell{text: positionName(p, pt.X)}
 			}
-			rows[at][1+i] = numberCell(pt.Y, pt.YLo, pt.YHi, marksOf(pt))
+			rows[at][1+i] = numberCell(pt.Y, pt.YLo, pt.YHi, pt.N, marksOf(pt))
 		}
 	}
 	for _, at := range slices.SortedFunc(maps.Keys(rows), func(a, b position) int {
@@ -94,16 +94,17 @@ func listPoints(p *figure.Panel) table {
 	for _, s := range p.Series {
 		for _, pt := range s.Points {
 			t.rows = append(t.rows, []cell{
-				{text: display.Series(s.Name)}, numberCell(pt.X, pt.XLo, pt.XHi, nil),
-				numberCell(pt.Y, pt.YLo, pt.YHi, marksOf(pt)),
+				{text: display.Series(s.Name)}, numberCell(pt.X, pt.XLo, pt.XHi, pt.N, nil),
+				numberCell(pt.Y, pt.YLo, pt.YHi, pt.N, marksOf(pt)),
 			})
 		}
 	}
 	return t
 }
 
-func numberCell(value, low, high float64, marks []mark) cell {
-	return cell{number: &number{value: value, low: low, high: high, hasInterval: low != high, marks: marks}}
+func numberCell(value, low, high float64, runs int, marks []mark) cell {
+	hasInterval := low != high || runs >= stats.MinRuns // equal results give an interval of width 0
+	return cell{number: &number{value: value, low: low, high: high, hasInterval: hasInterval, marks: marks}}
 }
 
 // withCaption returns the panel's table with a caption that explains its intervals and marks.

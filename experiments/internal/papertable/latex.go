@@ -19,6 +19,8 @@ const (
 	maxPendingFloats = 16
 	// maxUnwrappedText is the length of a text above which its column is wrapped.
 	maxUnwrappedText = 60
+	// wrappedLineLength is the approximate number of characters in a line of a wrapped column.
+	wrappedLineLength = 45
 )
 
 var unsafeInLabel = regexp.MustCompile(`[^A-Za-z0-9.-]`)
@@ -32,10 +34,7 @@ func encodeLaTeX(name, comment string, tables []table) []byte {
 	}
 	floats := 0
 	for _, t := range tables {
-		rowsPerFloat := maxLinesPerFloat
-		if slices.ContainsFunc(t.rows, hasInterval) {
-			rowsPerFloat /= 2
-		}
+		rowsPerFloat := max(maxLinesPerFloat/t.linesPerRow(), 1)
 		part := t
 		for rows := range slices.Chunk(t.rows, rowsPerFloat) {
 			label := "tab:" + unsafeInLabel.ReplaceAllString(name, "-")
@@ -54,13 +53,29 @@ func encodeLaTeX(name, comment string, tables []table) []byte {
 	return []byte(b.String())
 }
 
+// linesPerRow estimates the height of the tallest row.
+func (t table) linesPerRow() int {
+	lines := 1
+	for _, row := range t.rows {
+		if hasInterval(row) {
+			lines = max(lines, 2)
+		}
+		for _, c := range row {
+			if len(c.text) > maxUnwrappedText {
+				lines = max(lines, 1+len(c.text)/wrappedLineLength)
+			}
+		}
+	}
+	return lines
+}
+
 // writeFloat writes the table as one float, which shrinks only if it is wider than the text.
 func (t table) writeFloat(b *strings.Builder, label string) {
 	environment := "table"
 	if t.wide {
 		environment = "table*"
 	}
-	fmt.Fprintf(b, "\\begin{%s}[tp]\n\\caption{%s}\n\\label{%s}\n", environment, escape(t.caption), label)
+	fmt.Fprintf(b, "\\begin{%s}[tp]\n\\caption{%s}\n\\label{%s}\n\\smallskip\n", environment, escape(t.caption), label)
 	b.WriteString("\\centering\\footnotesize\\setlength{\\tabcolsep}{3pt}\n")
 	b.WriteString("\\resizebox{\\ifdim\\width>\\linewidth\\linewidth\\else\\width\\fi}{!}{%\n")
 	fmt.Fprintf(b, "\\begin{tabular}{@{}%s@{}}\n\\toprule\n", t.alignments())
@@ -151,7 +166,8 @@ var latexSymbols = map[rune]string{
 // accentedLetters lists the letters outside ASCII that pdflatex typesets without further packages.
 const accentedLetters = "ÀÁÂÃÄÅÆÇÈÉÊËÌÍÎÏÑÒÓÔÕÖØÙÚÛÜÝßàáâãäåæçèéêëìíîïñòóôõöøùúûüýÿĆćČčŁłŃńŒœŘřŚśŠšŹźŻżŽž"
 
-// escape returns LaTeX that prints a text on one line. A character that would stop pdflatex is printed as its code point.
+// escape returns LaTeX that prints a text on one line. A character that would stop pdflatex is printed as its code
+// point.
 func escape(text string) string {
 	var b strings.Builder
 	previous := ' '

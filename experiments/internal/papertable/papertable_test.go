@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -49,8 +50,15 @@ func TestFigureTableHasAColumnPerSeries(t *testing.T) {
 	} {
 		require.Contains(t, string(file.LaTeX), want)
 	}
-	require.Contains(t, string(figureFile(t, "tput-latency", series...).CSV), ",Chain,7,,,1500,1490,1510,lower bound\n")
+	require.Contains(t, string(figureFile(t, "tput-latency", series...).CSV), ",Chain,7,7,7,1500,1490,1510,lower bound\n")
 	require.Nil(t, figureFile(t, "fault-timeline", series...))
+}
+
+func TestTallTableIsSplitIntoFloats(t *testing.T) {
+	for text, floats := range map[string]int{"short": 1, strings.Repeat("wrapped ", 25): 3} {
+		s := stats.Section{Header: []string{"text"}, Rows: slices.Repeat([][]string{{text}}, 20)}
+		require.Equal(t, floats, strings.Count(string(encodeLaTeX("a", "", textTables("A", "", s))), `\caption`), text)
+	}
 }
 
 func TestEscapeKeepsTextLiteral(t *testing.T) {
@@ -89,7 +97,8 @@ func TestTablesCompileInTwoColumns(t *testing.T) {
 	}
 	dir := t.TempDir()
 	document := fmt.Sprintf("\\documentclass[twocolumn]{article}\\usepackage{booktabs,graphicx}\\begin{document}Text.\n"+
-		"%s%s\\end{document}\n", figureFile(t, "peak-n", series...).LaTeX, encodeLaTeX("a_b", "", textTables("All", "", long)))
+		"%s%s\\end{document}\n", figureFile(t, "peak-n", series...).LaTeX,
+		encodeLaTeX("a_b", "", textTables("All", "", long)))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "paper.tex"), []byte(document), 0o644))
 	cmd := exec.CommandContext(t.Context(), "pdflatex", "-halt-on-error", "-interaction=nonstopmode", "paper.tex")
 	cmd.Dir = dir

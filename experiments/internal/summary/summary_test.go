@@ -13,7 +13,9 @@ func TestRepeatedCaveatIsStatedOnce(t *testing.T) {
 	for name, c := range map[string]struct{ findings, want [][]string }{
 		"one occurrence": {[][]string{{"A leads. " + radios + "."}}, [][]string{{"A leads. " + radios + "."}}},
 		"several cards": {
-			[][]string{{"A leads. " + radios + ". It differs."}, {"B has 1.5 ms.", "C leads. " + radios + " (C). It differs."}},
+			[][]string{
+				{"A leads. " + radios + ". It differs."}, {"B has 1.5 ms.", "C leads. " + radios + " (C). It differs."},
+			},
 			[][]string{
 				{"A leads. Note 1: " + radios + ". It differs."}, {"B has 1.5 ms.", "C leads. See note 1 (C). It differs."},
 			},
