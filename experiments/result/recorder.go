@@ -61,6 +61,7 @@ type Recorder struct {
 	endedCounts            [3]int64
 	answersByHalf          [2]int64
 	slices                 Slices
+	sliceLatencies         sliceLatencies
 	outages                outageTracker
 	serviceTimes           serviceTimes
 	outcomeCounts          [256]int64 // completed in the window, by protocols.Sample.Work
@@ -175,6 +176,7 @@ func (r *Recorder) Add(s protocols.Sample) {
 	r.outages.add(intended, finished, censored)
 	if inWindow {
 		r.numOffered++
+		r.sliceLatencies.add(r.windowEnd-r.windowStart, intended-r.windowStart, latency, r.maxLatency)
 		if s.Retransmissions > 0 {
 			r.numResent++
 		}
@@ -347,6 +349,7 @@ func (r *Recorder) Finish() *Load {
 		n := r.storyEventCounts[i]
 		l.StoryEvents = append(l.StoryEvents, StoryEvent{Name: name, Count: n, PerS: perSecond(n, r.windowEnd-r.windowStart)})
 	}
+	r.sliceLatencies.setMedians(&r.slices)
 	l.Halves, l.Slices, l.numResent = r.answersByHalf, r.slices, r.numResent
 	l.MeanService, l.MinService = time.Duration(r.serviceTimes.sumMicros/max(r.serviceTimes.count, 1))*time.Microsecond, r.serviceTimes.fastest
 	l.Dispersion = r.dispersion()

@@ -316,6 +316,8 @@ type Steady struct {
 	Interval  Fixed   `json:"interval,omitempty" doc:"half-width of the 95 % confidence interval of the goodput in an adaptive window, as a share of the goodput"`
 	Undecided bool    `json:"undecided,omitempty" doc:"even the longest adaptive window was not steady or precise enough; figures and conclusions omit the run"`
 	Reason    string  `json:"reason,omitempty" doc:"why the run is undecided"`
+
+	LatencyInterval Fixed `json:"latency_interval,omitempty" doc:"half-width of the 95 % confidence interval of the median latency in an adaptive window, as a share of that median"`
 }
 
 // Validity records whether the measurement may be used.

@@ -2,6 +2,8 @@
 
 package result
 
+import "github.com/HdrHistogram/hdrhistogram-go"
+
 // Slices divide the measured window into parts of equal length. Their spread gives a confidence interval from a single
 // run (the method of batch means).
 type Slices [6]struct {
@@ -11,6 +13,8 @@ type Slices [6]struct {
 	Accepted Fixed
 	// The field Arrived counts the requests that arrived in the slice, and LatencyMicros is the sum of their latencies.
 	Arrived, LatencyMicros int64
+	// MedianLatency is the median latency of the requests that arrived in the slice, or 0 if none arrived.
+	MedianLatency Millis
 }
 
 // add records a request. Times are in nanoseconds, and arrival counts from the start of the window.
@@ -24,6 +28,26 @@ func (s *Slices) add(window, arrival, latency int64, accepted bool) {
 		if accepted {
 			overlap := min(arrival+latency, (i+1)*width) - max(arrival, i*width)
 			s[i].Accepted += Fixed(overlap * 1_000_000 / latency) // a latency is at most two hours
+		}
+	}
+}
+
+// sliceLatencies holds the latencies of the requests that arrived in each slice. An entry is nil until it is needed.
+type sliceLatencies [len(Slices{})]*hdrhistogram.PackedHistogram
+
+// add records a request that arrived in the window. Times are as for Slices.add.
+func (l *sliceLatencies) add(window, arrival, latency, maxLatency int64) {
+	i := min(arrival/max(window/int64(len(l)), 1), int64(len(l)-1))
+	if l[i] == nil {
+		l[i] = hdrhistogram.NewPacked(1, maxLatency, significantDigits)
+	}
+	_ = l[i].RecordValue(latency) // the caller has clamped the latency to the range
+}
+
+func (l *sliceLatencies) setMedians(s *Slices) {
+	for i, h := range l {
+		if h != nil {
+			s[i].MedianLatency = Millis(quantiles(h, 500)[0])
 		}
 	}
 }

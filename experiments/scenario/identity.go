@@ -111,6 +111,9 @@ func (w Window) text() strict.Ordered {
 	if w.Precision > 0 {
 		o = append(o, strict.Entry{Key: "precision", Value: w.Precision.String()})
 	}
+	if w.Metric != "" {
+		o = append(o, strict.Entry{Key: "metric", Value: w.Metric})
+	}
 	return o
 }
 

@@ -213,7 +213,8 @@ type Window struct {
 	Measure  strict.Duration `key:"measure" min:"1" max:"3600000000000000" doc:"length of the measured window; if left out 5s, or all of a recorded load"`
 	Cooldown strict.Duration `key:"cooldown" min:"0" max:"3600000000000000" doc:"load after the measured window; if left out a fiftieth of it, at most 2s, none for a recorded load, or with gossip until the last updates have expired"`
 
-	Precision strict.PPM `key:"precision" later:"1" max:"500000" doc:"if given, for example 5%, the window is adaptive: the other keys are minimums, and the run is lengthened until it is steady and the 95 % confidence interval of its goodput is within this share, or else is undecided"`
+	Precision strict.PPM `key:"precision" later:"1" max:"500000" doc:"if given, for example 5%, the window is adaptive: the other keys are minimums, and the run is lengthened until it is steady and the 95 % confidence interval of its metric is within this share, or else is undecided"`
+	Metric    string     `key:"metric" later:"1" enum:"goodput,latency_p50" doc:"the figure that an adaptive window measures to its precision: the goodput (if left out) or the median latency"`
 }
 
 // Start is the beginning of the measured window, counted from the start of the

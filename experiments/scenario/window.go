@@ -12,6 +12,9 @@ import (
 
 func (s *Scenario) resolveWindow(app *App) {
 	w := &s.Window
+	if w.Metric == "goodput" { // writing the default must not change the cell id
+		w.Metric = ""
+	}
 	if w.Precision > 0 && w.Warmup < 0 {
 		w.Warmup = w.Measure / 2
 	}

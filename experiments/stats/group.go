@@ -69,7 +69,7 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		same.Seed = 0
 		// Ignore the window's lengths when grouping, because the search may have chosen different lengths for each seed.
 		if s.Window.Precision > 0 && isClientSearch(r.Manifest.Axes) {
-			same.Window = scenario.Window{Precision: s.Window.Precision}
+			same.Window = scenario.Window{Precision: s.Window.Precision, Metric: s.Window.Metric}
 			for _, a := range r.Manifest.Axes {
 				if isUnderPath(a.Path, "window", "duration", suite.Variant) {
 					same.Name += " " + a.Value

@@ -43,14 +43,15 @@ func assessSteadiness(
 	if v.LastChange(w) > 0 {
 		return "", 1
 	}
-	if width := confidenceHalfWidthPPM(v, out); width > precision {
+	m := metricOf(s)
+	if width := m.halfWidthPPM(v, out); width > precision {
 		// The confidence interval narrows with the square root of the window's length, so the factor is the squared ratio.
-		return fmt.Sprintf("the goodput is only known to within %d %%", (100*width+million-1)/million),
+		return fmt.Sprintf("the %s is only known to within %d %%", m.name, (100*width+million-1)/million),
 			min(width*width/(precision*precision)+1, 4)
 	}
 	switch completed := func(o result.WorkloadOutcome) bool { return o.Count > 0 }; {
-	case !v.Bursty && (!r.Steady.Steady || goodputDriftPPM(&out.Load.Slices) > precision):
-		return "the goodput differs between the halves of the window", 2
+	case !v.Bursty && m.halvesDiffer(out, precision):
+		return "the " + m.name + " differs between the halves of the window", 2
 	case s.Workload.Kind == workloads.Open && hasLatencyTrend(v, &out.Load.Slices):
 		return "the latency is still rising or falling", 2
 	case len(r.Outcomes) > 0 && !slices.ContainsFunc(r.Outcomes, completed):
@@ -67,25 +68,17 @@ func meanLatency(out *result.Outcome) time.Duration {
 	return out.Load.MeanService
 }
 
-// acceptedByHalf returns the number of accepted requests in each half of the window, in millionths of a request.
-func acceptedByHalf(s *result.Slices) (sums [2]int64) {
-	for i := range s {
-		sums[2*i/len(s)] += int64(s[i].Accepted)
-	}
-	return sums
-}
-
 // deviationPPM returns the distance of v from a positive reference, in millionths of the reference. The result is
 // capped at one million (100 %).
 func deviationPPM(v, reference int64) int64 {
 	return int64(result.FixedRatio(min(max(v-reference, reference-v), reference), reference))
 }
 
-// confidenceHalfWidthPPM returns the half-width of the goodput's 95 % confidence interval, in millionths of the
+// goodputHalfWidthPPM returns the half-width of the goodput's 95 % confidence interval, in millionths of the
 // goodput. It combines the spread of the slices with the error of counting whole batches at the edges of the window.
-func confidenceHalfWidthPPM(v *cycles.Variation, out *result.Outcome) int64 {
+func goodputHalfWidthPPM(v *cycles.Variation, out *result.Outcome) int64 {
 	s := &out.Load.Slices
-	h, n := acceptedByHalf(s), int64(len(s))
+	h, n := sumByHalf(acceptedBySlice(s)), int64(len(s))
 	total := h[0] + h[1]
 	if total == 0 {
 		return million
@@ -113,23 +106,56 @@ func confidenceHalfWidthPPM(v *cycles.Variation, out *result.Outcome) int64 {
 	return int64(math.Sqrt(float64(squares + edges*edges))) // square roots are exact on every architecture
 }
 
-// goodputDriftPPM returns the difference between the goodputs of the window's two halves, in millionths of the higher
-// goodput.
-func goodputDriftPPM(s *result.Slices) int64 {
-	h := acceptedByHalf(s)
+// latencyHalfWidthPPM returns the half-width of the median latency's 95 % confidence interval, in millionths of that
+// median. It measures the spread of the slices' medians around the window's median (the method of sectioning), because
+// the mean of the slices' medians is biased if the slices hold few requests.
+func latencyHalfWidthPPM(v *cycles.Variation, out *result.Outcome) int64 {
+	medians, median := medianBySlice(&out.Load.Slices), int64(out.Result.LatencyMS.P50)
+	if median <= 0 || slices.Contains(medians, 0) {
+		return million
+	}
+	n := int64(len(medians))
+	var squares int64
+	if v.Cyclic() && !v.Bursty { // slices half a window apart cover the same phase of the cycle
+		for i := range n / 2 {
+			d := deviationPPM(median+(medians[i]-medians[i+n/2])/n, median) * studentPairsQuantile / 1000
+			squares += d * d
+		}
+	} else {
+		for _, m := range medians {
+			d := deviationPPM(median+(m-median)/n, median) * n * studentQuantile / 1000 // dividing first avoids the cap
+			squares += d * d
+		}
+		squares /= n * (n - 1)
+	}
+	return int64(math.Sqrt(float64(squares)))
+}
+
+// sumByHalf returns the sums of the first and the second half of the values.
+func sumByHalf(values []int64) (sums [2]int64) {
+	for i, v := range values {
+		sums[2*i/len(values)] += v
+	}
+	return sums
+}
+
+// driftPPM returns the difference between the two halves of a metric's values by slice, in millionths of the higher
+// half.
+func driftPPM(values []int64) int64 {
+	h := sumByHalf(values)
 	return deviationPPM(min(h[0], h[1]), max(h[0], h[1], 1))
 }
 
-// beginsInTransient reports whether the goodput is stable in the second half of the window, while the first slice is
-// far from that stable value. Such a run needs a longer warm-up rather than a longer window.
-func beginsInTransient(s *result.Slices, precision int64) bool {
-	level := max(acceptedByHalf(s)[1]/int64(len(s)/2), 1)
-	for _, slice := range s[len(s)/2:] {
-		if deviationPPM(int64(slice.Accepted), level) > precision/2 {
+// beginsInTransient reports whether a metric's values by slice are stable in the second half of the window, while the
+// first slice is far from that stable value. Such a run needs a longer warm-up rather than a longer window.
+func beginsInTransient(values []int64, precision int64) bool {
+	level := max(sumByHalf(values)[1]/int64(len(values)/2), 1)
+	for _, v := range values[len(values)/2:] {
+		if deviationPPM(v, level) > precision/2 {
 			return false
 		}
 	}
-	return deviationPPM(int64(s[0].Accepted), level) > 2*precision
+	return deviationPPM(values[0], level) > 2*precision
 }
 
 // hasLatencyTrend reports whether the mean latency rises from each third of the window to the next, or whether the

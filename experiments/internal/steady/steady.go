@@ -73,7 +73,7 @@ func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scena
 		default:
 			reason, factor := assessSteadiness(s, v, w, out)
 			if factor > 1 && !shifted && n < maxAttempts && !v.Cyclic() &&
-				beginsInTransient(&out.Load.Slices, int64(s.Window.Precision)) {
+				beginsInTransient(metricOf(s).bySlice(&out.Load.Slices), int64(s.Window.Precision)) {
 				w.Warmup, shifted = w.Warmup+w.Measure/2, true // only once, because noise can resemble a transient
 				continue
 			}
@@ -90,7 +90,8 @@ func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scena
 		}
 		r.Cell, r.ConfigHash = s.ID(), s.Hash()
 		r.Steady.WarmupS, r.Steady.CooldownS = result.Seconds(w.Warmup), result.Seconds(w.Cooldown)
-		r.Steady.Attempts, r.Steady.Interval = n, result.Fixed(confidenceHalfWidthPPM(v, out))
+		r.Steady.Attempts, r.Steady.Interval = n, result.Fixed(goodputHalfWidthPPM(v, out))
+		r.Steady.LatencyInterval = result.Fixed(latencyHalfWidthPPM(v, out))
 		return out, nil
 	}
 }

@@ -30,8 +30,8 @@ func resolve(text string, set ...string) (*scenario.Scenario, error) {
 const adaptiveScenario = "{protocol: pbft, clients: 1, window: {measure: 2s, precision: 5%}}"
 
 // measure calls steady.Run with one fake client, whose latency is a function of the time, both in seconds.
-func measure(t *testing.T, latency func(at float64) float64) *result.Result {
-	s, err := resolve(adaptiveScenario)
+func measure(t *testing.T, latency func(at float64) float64, set ...string) *result.Result {
+	s, err := resolve(adaptiveScenario, set...)
 	require.NoError(t, err)
 	out, err := steady.Run(run.Catalog(), s, func(s *scenario.Scenario) (*result.Outcome, error) {
 		rec, err := result.NewRecorder(result.RecorderConfig{Start: s.Window.Start(), End: s.Window.End(), Timeout: time.Minute})
@@ -70,6 +70,57 @@ func TestRunFindsSteadyGoodput(t *testing.T) {
 			require.Equal(t, c.lengthened, r.Steady.Attempts > 1)
 		})
 	}
+}
+
+const byLatency = "window.metric=latency_p50"
+
+func TestRunJudgesByMetric(t *testing.T) {
+	// Ever longer pauses lower the goodput, but affect too few requests to move the median.
+	requests := 0
+	pauses := func(at float64) float64 {
+		if requests++; requests%50 == 0 {
+			return at / 20
+		}
+		return 0.01
+	}
+	// Two of three requests become ever slower, and the third makes up for them.
+	shifting := func(at float64) float64 {
+		slow := 0.01 + 0.004*math.Log(1+at)
+		if requests++; requests%3 == 0 {
+			return 0.09 - 2*slow
+		}
+		return slow
+	}
+	for name, c := range map[string]struct {
+		latency func(at float64) float64
+		metric  string
+		want    int
+	}{
+		"pauses by goodput":        {pauses, "goodput", exit.Undecided},
+		"pauses by latency":        {pauses, "latency_p50", exit.OK},
+		"moving median by goodput": {shifting, "goodput", exit.OK},
+		"moving median by latency": {shifting, "latency_p50", exit.Undecided},
+	} {
+		r := measure(t, c.latency, "window.metric="+c.metric)
+		require.Equal(t, c.want, r.ExitCode(), "%s: %s", name, r.Steady.Reason)
+	}
+}
+
+func TestOnlyLatencyMetricChangesCellID(t *testing.T) {
+	id := func(set ...string) string {
+		s, err := resolve(adaptiveScenario, set...)
+		require.NoError(t, err)
+		stored, err := s.MarshalJSON()
+		require.NoError(t, err)
+		again, err := resolve(string(stored), scenario.AsRecorded)
+		require.NoError(t, err)
+		require.Equal(t, s.ID(), again.ID())
+		return s.ID()
+	}
+	require.Equal(t, id(), id("window.metric=goodput"))
+	require.NotEqual(t, id(), id(byLatency))
+	_, err := resolve(adaptiveScenario, "window.metric=latency")
+	require.ErrorContains(t, err, "latency_p50")
 }
 
 func TestTransientLengthensOnlyWarmup(t *testing.T) {
