@@ -39,7 +39,7 @@ func (b *builder) plotThroughputLatency() ([]Panel, error) {
 		})
 	}
 	p.Series, err = b.curves(names, series, y, b.spec.Band, func(g *stats.Group) (stats.Summary, string) {
-		return summarise(g.Values(tput)), "offered " + stats.Number(load(g)) + " ops/s"
+		return g.WithRunInterval(tput, summarise(g.Values(tput))), "offered " + stats.Number(load(g)) + " ops/s"
 	})
 	if err != nil {
 		return nil, err

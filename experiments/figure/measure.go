@@ -96,7 +96,7 @@ func summariseMetric(g *stats.Group, m stats.Metric) (stats.Summary, bool) {
 			values = append(values, v)
 		}
 	}
-	s := summarise(values)
+	s := g.WithRunInterval(m, summarise(values))
 	return s, s.N == 0 || s.Hi < censoredValue/4
 }
 

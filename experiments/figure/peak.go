@@ -12,8 +12,8 @@ import (
 // peakPoint returns the point for the peak rate at cluster size n. The point's caveats and shares come from a single
 // load. Each seed reaches its peak rate at some load; the load used here belongs to the seed whose peak rate is the
 // median.
-func peakPoint(n int, peak *stats.Peak) Point {
-	pt := newPoint(exactValue(float64(n)), summarise(peak.Values()))
+func peakPoint(n int, peak *stats.Peak, rate stats.Metric) Point {
+	pt := newPoint(exactValue(float64(n)), peak.Runs.WithRunInterval(rate, summarise(peak.Values())))
 	pt.setSharesAndCaveats(peak.At)
 	pt.Hollow, pt.Label = peak.At.Saturated(), "at "+describeLoad(peak.At)
 	pt.LowerBound, pt.GeneratorLimited = peak.Rising, pt.GeneratorLimited || peak.GeneratorLimited
@@ -70,7 +70,7 @@ func (b *builder) plotPeaks() ([]Panel, error) {
 		s := Series{Name: name, Line: true, Markers: true}
 		for _, n := range sortedKeys(byN) {
 			if peak := rule.Find(byN[n]); peak.At != nil {
-				s.Points = append(s.Points, peakPoint(n, peak))
+				s.Points = append(s.Points, peakPoint(n, peak, rule.Rate))
 			} else {
 				b.omitPoint(missing, &s)
 			}

@@ -4,6 +4,7 @@ package figure
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/store"
@@ -23,17 +24,33 @@ func (b *builder) leaveOutShortWindows() {
 }
 
 // unsteadyNote names the configurations in which a run did not reach a steady state, although the run had no faults or
-// attacks and was not saturated.
+// attacks and was not saturated. It also names the configurations in which a run missed its precision.
 func (b *builder) unsteadyNote() string {
-	unsteady := func(r *store.Record) bool { return !r.Result.Steady.Steady }
-	groups := slices.DeleteFunc(slices.Clone(b.groups), func(g *stats.Group) bool {
-		return hasFaultsOrAttacks(g) || g.Scenario.Gossip != nil || g.Saturated() ||
-			!slices.ContainsFunc(g.Records, unsteady)
-	})
-	if len(groups) == 0 || slices.Contains(transientKinds, b.spec.Kind) {
+	if slices.Contains(transientKinds, b.spec.Kind) {
 		return ""
 	}
-	return "Not steady, so a longer window may give other values: " + b.describeConfigurations(groups) + "."
+	isImprecise := func(r *store.Record) bool { return r.Result.Steady.Imprecise }
+	isUnsteady := func(r *store.Record) bool { return !r.Result.Steady.Steady && !isImprecise(r) }
+	var unsteady, imprecise []*stats.Group
+	for _, g := range b.groups {
+		isExpected := hasFaultsOrAttacks(g) || g.Scenario.Gossip != nil || g.Saturated()
+		if !isExpected && slices.ContainsFunc(g.Records, isUnsteady) {
+			unsteady = append(unsteady, g)
+		}
+		if slices.ContainsFunc(g.Records, isImprecise) {
+			imprecise = append(imprecise, g)
+		}
+	}
+	var notes []string
+	if len(unsteady) > 0 {
+		notes = append(notes,
+			"Not steady, so a longer window may give other values: "+b.describeConfigurations(unsteady)+".")
+	}
+	if len(imprecise) > 0 {
+		notes = append(notes, "Less precise than requested: "+b.describeConfigurations(imprecise)+
+			". With fewer than five runs, any error bars of these show the 95 % confidence interval within a run.")
+	}
+	return strings.Join(notes, " ")
 }
 
 func hasFaultsOrAttacks(g *stats.Group) bool {

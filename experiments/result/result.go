@@ -314,10 +314,11 @@ type Steady struct {
 	CooldownS Seconds `json:"cooldown_s,omitempty" doc:"load after an adaptive window"`
 	Attempts  int     `json:"attempts,omitempty" doc:"runs of increasing length that an adaptive window needed"`
 	Interval  Fixed   `json:"interval,omitempty" doc:"half-width of the 95 % confidence interval of the goodput in an adaptive window, as a share of the goodput"`
-	Undecided bool    `json:"undecided,omitempty" doc:"even the longest adaptive window was not steady or precise enough; figures and conclusions omit the run"`
+	Undecided bool    `json:"undecided,omitempty" doc:"even the longest adaptive window was not steady or precise enough; figures and conclusions omit the run, unless it is only imprecise"`
 	Reason    string  `json:"reason,omitempty" doc:"why the run is undecided"`
 
 	LatencyInterval Fixed `json:"latency_interval,omitempty" doc:"half-width of the 95 % confidence interval of the median latency in an adaptive window, as a share of that median"`
+	Imprecise       bool  `json:"imprecise,omitempty" doc:"the run is undecided only because it missed window.precision, and has no trend; tables and figures show it with its interval"`
 }
 
 // Validity records whether the measurement may be used.

@@ -31,8 +31,8 @@ type Group struct {
 }
 
 // Groups groups the repetitions of each configuration, in the order of store.Order. It omits records that no figure may
-// use: invalid records, records with no result, and records whose adaptive window ended undecided, for example because
-// it never became steady. A run that violated safety is always kept, so that the violation is reported; see Usable.
+// use: invalid records, records with no result, and records whose adaptive window ended without a usable value, for
+// example in a trend. A run that violated safety is always kept, so that the violation is reported; see Usable.
 func Groups(records []*store.Record) ([]*Group, error) {
 	sorted := withoutRepeatedProbes(records)
 	store.Order(sorted)

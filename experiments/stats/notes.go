@@ -28,9 +28,10 @@ func (g *Group) Notes() string {
 	}
 	add(g.Saturated(), "saturated")
 	for _, r := range g.Records {
-		add(r.State() != result.OK, string(r.State()))
+		add(isImprecise(r), "imprecise")
+		add(r.State() != result.OK && !isImprecise(r), string(r.State()))
 		add(g.isWindowTooShort(r), "short window")
-		add(!r.Result.Steady.Steady && !g.isWindowTooShort(r), "not steady")
+		add(!r.Result.Steady.Steady && !g.isWindowTooShort(r) && !isImprecise(r), "not steady")
 		add(r.Result.Failed+r.Result.TimedOut > 0, "requests lost")
 		add(r.Result.Committed == 0, "nothing answered")
 	}
@@ -70,6 +71,10 @@ func (g *Group) otherCPUPermille() int {
 // from the groups' runs.
 func Footnotes(groups []*Group) []string {
 	var out []string
+	if slices.ContainsFunc(groups, func(g *Group) bool { return g.anyRun(isImprecise) }) {
+		out = append(out, "imprecise: the longest window missed window.precision; with fewer than five runs, "+
+			"brackets give the 95 % confidence interval within a run.")
+	}
 	if slices.ContainsFunc(groups, (*Group).GeneratorLimited) {
 		out = append(out, "generator-limited: the workload left clients idle, so the row shows a limit of the load generator and not of the protocol.")
 	}

@@ -309,7 +309,7 @@ func safetyText(groups []*Group) string {
 	switch {
 	case some(func(r *store.Record) bool { return r.State() == result.Violated }):
 		return violatedText
-	case some(func(r *store.Record) bool { return r.State() == result.UndecidedState }):
+	case some(func(r *store.Record) bool { return r.State() == result.UndecidedState && !isImprecise(r) }):
 		return "checks undecided"
 	case some(func(r *store.Record) bool { return len(r.Result.Safety.Excused) > 0 }):
 		return "checks held outside anarchy"

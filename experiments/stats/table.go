@@ -193,7 +193,7 @@ func (g *Group) Cell(m Metric) string {
 	if s.N == MinRuns-1 { // the range of five runs covers the median with a probability of 94 %
 		s.Lo, s.Hi, s.HasCI = slices.Min(values), slices.Max(values), true
 	}
-	text := Cell(s)
+	text := Cell(g.WithRunInterval(m, s))
 	if s.N > 0 && s.N < len(g.Records) {
 		text += fmt.Sprintf(" (%d of %d runs)", s.N, len(g.Records))
 	}

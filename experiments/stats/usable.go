@@ -16,10 +16,38 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// isUnusable reports whether a run's measurement is missing, invalid or undecided.
+// isUnusable reports whether a run's measurement is missing, invalid, or undecided without a usable value.
 func isUnusable(r *store.Record) bool {
 	x := r.Result
-	return x == nil || !x.Validity.Valid && len(x.Validity.Reasons) > 0 || x.Steady.Undecided
+	return x == nil || !x.Validity.Valid && len(x.Validity.Reasons) > 0 || x.Steady.Undecided && !isImprecise(r)
+}
+
+// isImprecise reports whether a run missed its precision, but is shown with its interval. A probe of a search is never
+// shown, because the search has ignored it, and its noise could pass for the peak.
+func isImprecise(r *store.Record) bool {
+	return r.Result != nil && r.Result.Steady.Imprecise && !slices.ContainsFunc(r.Manifest.Axes, isProbe)
+}
+
+// WithRunInterval adds an interval to s, the summary of a metric of the group, if some run missed its precision and the
+// runs are too few for an interval of their own. The interval is the widest 95 % confidence interval of those runs.
+// Only rates of requests and the median latency have such an interval.
+func (g *Group) WithRunInterval(m Metric, s Summary) Summary {
+	var width float64
+	for _, r := range g.Records {
+		if !isImprecise(r) {
+			continue
+		}
+		switch m.Name {
+		case "goodput", "throughput":
+			width = max(width, r.Result.Steady.Interval.Float())
+		case "latency_p50":
+			width = max(width, r.Result.Steady.LatencyInterval.Float())
+		}
+	}
+	if s.N > 0 && !s.HasCI && width > 0 && width < 1 { // a width of 1 means that the run gives no interval
+		s.Lo, s.Hi, s.HasCI = s.Median*(1-width), s.Median*(1+width), true
+	}
+	return s
 }
 
 // valueIfUsable is like Metric.Of, but returns false for an unusable run. The metric "audit" is exempt, because it is a

@@ -11,8 +11,7 @@ import (
 )
 
 // applyKnownUnsteady adjusts the exit code of a cell that the suite lists under known_unsteady. Such a cell passes if
-// it is unsteady, and fails if it has become steady. Its state is unchanged, so unsteady results are still omitted from
-// tables and figures.
+// it is unsteady, and fails if it has become steady. Its state is unchanged, and so is its place in tables and figures.
 func (s *sweeper) applyKnownUnsteady(c *suite.Cell, r CellReport) CellReport {
 	i := slices.IndexFunc(s.Suite.KnownUnsteady, func(k suite.KnownUnsteady) bool { return k.Where.Selects(c) })
 	switch {

@@ -20,7 +20,8 @@
 //
 // The keys are documented in the Go types "marker" and "column". Values are medians over the seeds. A dash means that
 // the suite has no such cell, or that the run has no such metric. The word "undecided" means that no run was usable.
-// "(short window)" follows a value that depends on a run whose window was too short for its latency.
+// "(short window)" follows a value that depends on a run whose window was too short for its latency. If a run missed
+// its precision, the 95 % confidence interval follows in brackets, or "(imprecise)" if the value has no interval.
 //
 // A table whose description has the key "model" keeps its values, which come from the older model version in that key.
 // Such a table is neither regenerated nor tested.

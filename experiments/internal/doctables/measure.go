@@ -87,7 +87,7 @@ func (r *recorder) fillEntries(ctx context.Context, t *table, entries []*entry) 
 		if len(e.cells) == 0 {
 			continue
 		}
-		if e.text, err = e.formatWithWindowNote(t.suite, groups); errors.Is(err, errUndecided) {
+		if e.text, err = e.formatWithInterval(t.suite, groups); errors.Is(err, errUndecided) {
 			e.text = "undecided"
 		} else if err != nil {
 			return fmt.Errorf("column %q at %v: %w", e.column.Title, e.where, err)
@@ -100,6 +100,39 @@ var (
 	errUndecided = errors.New("no usable run")
 	errAmbiguous = errors.New("several configurations match; narrow where, or set load")
 )
+
+// formatWithInterval formats an entry, and marks its value if that depends on a run that missed its precision. The mark
+// is the confidence interval if the value is the metric of one configuration, and "(imprecise)" otherwise.
+func (e *entry) formatWithInterval(s *suite.Suite, groups []*stats.Group) (string, error) {
+	text, err := e.formatWithWindowNote(s, groups)
+	if err != nil {
+		return "", err
+	}
+	if precise, err := e.formatWithWindowNote(s, withoutImpreciseRuns(groups)); err == nil && precise == text {
+		return text, nil
+	}
+	c := e.column
+	own := c.withLoad(stats.Select(groups, e.where))
+	if m, err := stats.FindMetric(c.Metric); err == nil && len(own) == 1 && c.To == nil && len(c.Claims) == 0 {
+		if v := own[0].WithRunInterval(m, stats.Summarise(own[0].Values(m))); v.HasCI {
+			return text + " [" + c.formatNumber(v.Lo) + ", " + c.formatNumber(v.Hi) + "]", nil
+		}
+	}
+	return text + " (imprecise)", nil
+}
+
+func withoutImpreciseRuns(groups []*stats.Group) []*stats.Group {
+	isImprecise := func(r *store.Record) bool { return r.Result.Steady.Imprecise }
+	var kept []*stats.Group
+	for _, g := range groups {
+		precise := *g
+		precise.Records = slices.DeleteFunc(slices.Clone(g.Records), isImprecise)
+		if len(precise.Records) > 0 {
+			kept = append(kept, &precise)
+		}
+	}
+	return kept
+}
 
 // formatWithWindowNote formats an entry, and appends "(short window)" if its value depends on a run whose window was
 // too short. A column with "load: peak" omits those runs instead, as a sweep's summary does.
@@ -204,7 +237,7 @@ func (c *column) formatNumber(v float64) string {
 
 // value returns the column's metric for the groups of an entry.
 func (c *column) value(s *suite.Suite, groups []*stats.Group) (v float64, lowerBound bool, err error) {
-	groups = slices.DeleteFunc(stats.Distinct(groups), func(g *stats.Group) bool { return !c.hasLoad(g.Scenario) })
+	groups = c.withLoad(groups)
 	switch {
 	case len(groups) == 0:
 		return 0, false, errUndecided
@@ -232,6 +265,11 @@ func (c *column) value(s *suite.Suite, groups []*stats.Group) (v float64, lowerB
 		return 0, false, errAmbiguous
 	}
 	return medianOfMetric(c.Metric, groups[0]), false, nil
+}
+
+// withLoad returns the distinct groups that have the column's load.
+func (c *column) withLoad(groups []*stats.Group) []*stats.Group {
+	return slices.DeleteFunc(stats.Distinct(groups), func(g *stats.Group) bool { return !c.hasLoad(g.Scenario) })
 }
 
 func medianOfMetric(metric string, g *stats.Group) float64 {

@@ -3,6 +3,7 @@
 package steady
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -27,7 +28,13 @@ const (
 	// maxLatencyTrendPercent limits how much the latency of an open loop may change within a steady window. Checking the
 	// goodput is not enough, because it stays close to the arrival rate even while a queue builds up or drains.
 	maxLatencyTrendPercent = 25
-	million                = 1_000_000
+	// maxUsableHalfWidthPPM is the widest interval with which a value is still shown. It equals the loosest precision
+	// that a scenario may request.
+	maxUsableHalfWidthPPM = 500_000
+	// minTrendScore is the number by which the rising and the falling pairs of six slices must differ to show a trend
+	// (the Mann-Kendall test). Independent slices reach it with a probability of 5.6 %.
+	minTrendScore = 11
+	million       = 1_000_000
 )
 
 // assessSteadiness returns why an attempt is not a steady measurement, or "" if it is steady. The result "factor" is
@@ -35,8 +42,8 @@ const (
 func assessSteadiness(
 	s *scenario.Scenario, v *cycles.Variation, w scenario.Window, out *result.Outcome,
 ) (reason string, factor int64) {
-	r, precision := out.Result, int64(s.Window.Precision)
-	if l := meanLatency(out); w.Warmup.Std() < minWarmupLatencies*l || w.Measure.Std() < minWindowLatencies*l {
+	precision := int64(s.Window.Precision)
+	if l := meanLatency(out); isTooShort(w, l) {
 		return fmt.Sprintf("the mean latency rose to %v", l.Round(time.Millisecond)), 1
 	}
 	// Accept a window in which the conditions change, because a longer window would only dilute the change.
@@ -49,15 +56,54 @@ func assessSteadiness(
 		return fmt.Sprintf("the %s is only known to within %d %%", m.name, (100*width+million-1)/million),
 			min(width*width/(precision*precision)+1, 4)
 	}
-	switch completed := func(o result.WorkloadOutcome) bool { return o.Count > 0 }; {
+	switch {
 	case !v.Bursty && m.halvesDiffer(out, precision):
 		return "the " + m.name + " differs between the halves of the window", 2
 	case s.Workload.Kind == workloads.Open && hasLatencyTrend(v, &out.Load.Slices):
 		return "the latency is still rising or falling", 2
-	case len(r.Outcomes) > 0 && !slices.ContainsFunc(r.Outcomes, completed):
+	case lacksOutcome(out.Result):
 		return "the workload completed no outcome", 2
 	}
 	return "", 1
+}
+
+// isOnlyImprecise reports whether an attempt that is not a steady measurement still gives a usable value, because its
+// metric is noisy but has no trend.
+func isOnlyImprecise(s *scenario.Scenario, v *cycles.Variation, w scenario.Window, out *result.Outcome) bool {
+	m := metricOf(s)
+	values := m.bySlice(&out.Load.Slices)
+	switch state, _ := out.Result.Judge(); {
+	case state != result.OK, isTooShort(w, meanLatency(out)), lacksOutcome(out.Result):
+		return false
+	case s.Workload.Kind == workloads.Open && hasLatencyTrend(v, &out.Load.Slices):
+		return false
+	case hasTrend(values) && driftPPM(values) > int64(s.Window.Precision):
+		return false
+	}
+	// Halves that differ by more than the interval's whole width are two levels rather than noise.
+	width := m.halfWidthPPM(v, out)
+	return width <= maxUsableHalfWidthPPM && (v.Bursty || driftPPM(values) <= 2*width)
+}
+
+// hasTrend reports whether the values by slice rise or fall almost throughout.
+func hasTrend(values []int64) bool {
+	score := 0
+	for i, earlier := range values {
+		for _, later := range values[i+1:] {
+			score += cmp.Compare(later, earlier)
+		}
+	}
+	return max(score, -score) >= minTrendScore
+}
+
+func isTooShort(w scenario.Window, latency time.Duration) bool {
+	return w.Warmup.Std() < minWarmupLatencies*latency || w.Measure.Std() < minWindowLatencies*latency
+}
+
+// lacksOutcome reports whether the workload defines outcomes, but completed none.
+func lacksOutcome(r *result.Result) bool {
+	completed := func(o result.WorkloadOutcome) bool { return o.Count > 0 }
+	return len(r.Outcomes) > 0 && !slices.ContainsFunc(r.Outcomes, completed)
 }
 
 // meanLatency returns the mean latency in the window, or in the whole run if no request arrived in the window.

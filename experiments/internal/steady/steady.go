@@ -83,6 +83,7 @@ func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scena
 					continue
 				}
 			}
+			r.Steady.Imprecise = reason != "" && isOnlyImprecise(s, v, w, out)
 			r.Steady.Steady, r.Steady.Undecided, r.Steady.Reason = reason == "", reason != "", reason
 		}
 		if lastChange > 0 {

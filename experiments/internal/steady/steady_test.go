@@ -140,7 +140,20 @@ func TestEndlessDriftIsUndecided(t *testing.T) {
 	r := measure(t, func(at float64) float64 { return 0.005 * (1 + at) })
 	require.True(t, r.Steady.Undecided)
 	require.False(t, r.Steady.Steady)
+	require.False(t, r.Steady.Imprecise)
 	require.Equal(t, exit.Undecided, r.ExitCode())
+}
+
+func TestNoisyRunIsImpreciseWithIntervalAroundTrueValue(t *testing.T) {
+	for _, metric := range []string{"goodput", "latency_p50"} {
+		random := rand.New(rand.NewPCG(1, 2))
+		r := measure(t, func(float64) float64 { return random.ExpFloat64() / 20 },
+			"window.precision=1%", "window.metric="+metric)
+		require.True(t, r.Steady.Imprecise, r.Steady.Reason)
+		require.Equal(t, exit.Undecided, r.ExitCode())
+		require.InEpsilon(t, r.GoodputTPS.Float(), 20, r.Steady.Interval.Float())
+		require.InEpsilon(t, r.LatencyMS.P50.Float(), 50*math.Ln2, r.Steady.LatencyInterval.Float())
+	}
 }
 
 // Stopping at the first narrow confidence interval lowers the coverage probability. This test measures the coverage
