@@ -41,3 +41,23 @@ func TestSharedExecutionLimitsBundlesInBytes(t *testing.T) {
 	}
 	require.Equal(t, replicas[0].Root(), late.Root())
 }
+
+func TestSharedExecutionDecodesBundleOnceForChecks(t *testing.T) {
+	x, c := newGeneratorExecution(t, bundleRulesVersion, 128), newTxGenerator(testWithRules{t, bundleRulesVersion}, 1)
+	first, second := x.newReplica(), x.newReplica()
+	for range 200 {
+		op := bundle.Encode([][]byte{c.next(), c.next(), c.next()})
+		want := c.s.Checks(nil, op)
+		buffer := slices.Clone(op)
+		require.True(t, slices.EqualFunc(want, first.Checks(nil, buffer), equalChecks))
+		decoded := x.decodeBundle(buffer)
+		clear(buffer) // the cache must not alias the caller's memory
+		require.True(t, slices.EqualFunc(want, second.Checks(nil, op), equalChecks))
+		require.Same(t, decoded, x.decodeBundle(op))
+		c.s.Apply(op, c.verify)
+		first.Apply(op, c.verify)
+		second.Apply(op, c.verify)
+	}
+}
+
+func equalChecks(a, b protocols.SigCheck) bool { return sameCheck(&a, &b) }

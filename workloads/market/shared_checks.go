@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/app/bundle"
 	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -19,26 +20,72 @@ type cachedChecks struct {
 	checks         []protocols.SigCheck
 }
 
+// cachedBundle is a decoded bundle. Every replica and portal checks the same bundles, and decoding them and looking up
+// their transactions would otherwise take a tenth of a simulation.
+type cachedBundle struct {
+	op           []byte
+	transactions [][]byte
+	checks       []*cachedChecks // by transaction; nil if the transaction's checks are not cached
+}
+
+// cachedBundleCount is several times the number of bundles that a portal has in flight.
+const cachedBundleCount = 64
+
+// tailChecksum returns a checksum of the end of an operation, which is normally a signature.
+func tailChecksum(op []byte) uint32 { return crc32.ChecksumIEEE(op[max(len(op)-len(Sig{}), 0):]) }
+
 func (x *sharedExecution) checksCacheEntry(op []byte) **cachedChecks {
-	tail := op[max(len(op)-len(Sig{}), 0):]
-	return &x.checksCache[crc32.ChecksumIEEE(tail)%uint32(len(x.checksCache))]
+	return &x.checksCache[tailChecksum(op)%uint32(len(x.checksCache))]
+}
+
+// decodeBundle returns op as a bundle, or nil if op is not a valid bundle.
+func (x *sharedExecution) decodeBundle(op []byte) *cachedBundle {
+	if !bundle.Is(op) {
+		return nil
+	}
+	slot := &x.bundleCache[tailChecksum(op)%cachedBundleCount]
+	if b := *slot; b != nil && bytes.Equal(b.op, op) {
+		return b
+	}
+	op = bytes.Clone(op) // the transactions may alias it
+	transactions, ok := DecodeBundle(op)
+	if !ok {
+		return nil
+	}
+	*slot = &cachedBundle{op, transactions, make([]*cachedChecks, len(transactions))}
+	return *slot
 }
 
 // checks returns the result of State.Checks in the state of the given node. Most replicas lag behind the working copy,
 // so the function avoids rolling that copy back where possible.
 func (x *sharedExecution) checks(dst []protocols.SigCheck, at *historyNode, op []byte) []protocols.SigCheck {
-	if transactions, ok := DecodeBundle(op); ok && at.signingContext.rules >= bundleRulesVersion {
-		for _, tx := range transactions {
-			dst = x.checks(dst, at, tx)
-		}
+	b := x.decodeBundle(op)
+	if b == nil || at.signingContext.rules < bundleRulesVersion {
+		dst, _ = x.transactionChecks(dst, at, op)
 		return dst
 	}
+	dst = slices.Grow(dst, len(b.transactions))
+	for i, tx := range b.transactions {
+		if a := b.checks[i]; a != nil && a.signingContext == at.signingContext {
+			dst = append(dst, a.checks...)
+		} else {
+			dst, b.checks[i] = x.transactionChecks(dst, at, tx)
+		}
+	}
+	return dst
+}
+
+// transactionChecks is like checks, for an operation that is not a bundle. It also returns the operation's cache entry,
+// or nil if the checks depend on more than the signingContext.
+func (x *sharedExecution) transactionChecks(
+	dst []protocols.SigCheck, at *historyNode, op []byte,
+) ([]protocols.SigCheck, *cachedChecks) {
 	if federation.IsOperation(op) {
-		return x.checkOut(at).Checks(dst, op)
+		return x.checkOut(at).Checks(dst, op), nil
 	}
 	slot := x.checksCacheEntry(op)
 	if a := *slot; a != nil && a.signingContext == at.signingContext && bytes.Equal(a.op, op) {
-		return append(dst, a.checks...)
+		return append(dst, a.checks...), a
 	}
 	w := x.copyForChecks(at)
 	p, _ := w.parseTx(op, w.Position()+1)
@@ -54,9 +101,9 @@ func (x *sharedExecution) checks(dst []protocols.SigCheck, at *historyNode, op [
 	default:
 		all := w.Checks(dst, op)
 		*slot = &cachedChecks{bytes.Clone(op), at.signingContext, slices.Clone(all[len(dst):])}
-		return all
+		return all, *slot
 	}
-	return w.Checks(dst, op)
+	return w.Checks(dst, op), nil
 }
 
 // copyForChecks returns a copy in the state of n, or in a later state with the same signingContext.

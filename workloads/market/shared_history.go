@@ -24,6 +24,8 @@ type sharedExecution struct {
 	hasher         rowHasher
 	// checksCache caches the results of Checks, indexed by a checksum of the operation.
 	checksCache []*cachedChecks
+	// bundleCache holds recently checked bundles, indexed in the same way.
+	bundleCache [cachedBundleCount]*cachedBundle
 
 	snapshot   []byte // the last encoded snapshot
 	snapshotID stateID
