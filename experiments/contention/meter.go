@@ -54,6 +54,12 @@ func NewMeter(touches commute.Func, from, to protocols.Time) *Meter {
 	}
 }
 
+// MoveWindow discards the measurements, and measures the future interval [from, to) instead.
+func (m *Meter) MoveWindow(from, to protocols.Time) {
+	m.from, m.to, m.lastEventTime = from, to, from
+	m.busyClientNanos, m.invocations, m.conflicts = 0, 0, 0
+}
+
 // accumulateBusyTime accumulates busyClientNanos up to the given time.
 func (m *Meter) accumulateBusyTime(at protocols.Time) {
 	if at = min(at, m.to); at > m.lastEventTime {

@@ -69,6 +69,12 @@ func NewOrder(n int, from, to protocols.Time, expected *Divergence) *Order {
 	}
 }
 
+// MoveWindow discards the counts, and counts the requests that are sent between two future times instead.
+func (o *Order) MoveWindow(from, to protocols.Time) {
+	o.from, o.to = from, to
+	o.numRequests, o.numDiverged, o.expectedDiverged = 0, 0, 0
+}
+
 // Observe implements protocols.Observer.
 func (o *Order) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	if ev.Path != "" || !node.IsReplica() || int(node) >= len(o.instanceByReplica) {

@@ -312,7 +312,7 @@ type Steady struct {
 	// The remaining fields describe an adaptive window, whose length is Result.DurationS.
 	WarmupS   Seconds `json:"warmup_s,omitempty" doc:"warm-up that an adaptive window needed"`
 	CooldownS Seconds `json:"cooldown_s,omitempty" doc:"load after an adaptive window"`
-	Attempts  int     `json:"attempts,omitempty" doc:"runs of increasing length that an adaptive window needed"`
+	Attempts  int     `json:"attempts,omitempty" doc:"windows of increasing length that an adaptive window needed"`
 	Interval  Fixed   `json:"interval,omitempty" doc:"half-width of the 95 % confidence interval of the goodput in an adaptive window, as a share of the goodput"`
 	Undecided bool    `json:"undecided,omitempty" doc:"even the longest adaptive window was not steady or precise enough; figures and conclusions omit the run, unless it is only imprecise"`
 	Reason    string  `json:"reason,omitempty" doc:"why the run is undecided"`

@@ -87,6 +87,7 @@ type run struct {
 	changeHardware     func(*assembly.Assembly) // changes the hardware of a rerun; may be nil
 	windowCounters     []counters               // counters at the start and at the end of the measurement window
 	portalWindows      portalsim.Windows
+	adaptive           *adaptiveWindow          // nil once the window is final
 
 	// The remaining fields are used only for a ledger of a federation, or for the federation's single-cluster baseline.
 	ledger        *fedsim.Ledger
@@ -107,10 +108,13 @@ func Sim(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Opt
 	if s.Window.Precision > 0 {
 		return simAdaptive(ctx, c, s, opt)
 	}
-	if err := loadcheck.RequireGenerator(s.Spec().Own); err != nil {
+	return newRun(s, opt).buildAndSimulate(ctx, c)
+}
+
+func (x *run) buildAndSimulate(ctx context.Context, c *scenario.Catalog) (*result.Outcome, error) {
+	if err := loadcheck.RequireGenerator(x.s.Spec().Own); err != nil {
 		return nil, err
 	}
-	x := newRun(s, opt)
 	if err := x.build(c); err != nil {
 		return nil, fmt.Errorf("run: %w", err)
 	}
@@ -343,7 +347,7 @@ func (x *run) newProcessLoad(i int, p scenario.Process) (assembly.Load, error) {
 	}
 	return assembly.Load{Load: driver, Outstanding: x.workload.Outstanding, Record: func(sample protocols.Sample) {
 		if !l.isByzantine {
-			x.recorder.Add(sample)
+			x.record(sample)
 			if x.ledger != nil {
 				x.samples = append(x.samples, sample)
 			}
@@ -359,6 +363,9 @@ func (x *run) newProcessLoad(i int, p scenario.Process) (assembly.Load, error) {
 
 // runToEnd runs the simulation to its end and gathers the outcome.
 func (x *run) runToEnd(ctx context.Context) (*result.Outcome, error) {
+	if err := x.findWindow(ctx); err != nil {
+		return nil, err
+	}
 	total := protocols.Time(x.s.Window.Total())
 	if err := x.advance(ctx, total); err != nil {
 		return nil, err

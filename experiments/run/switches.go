@@ -40,6 +40,14 @@ func newInstanceSwitchRecorder(
 	}
 }
 
+// moveWindow discards the counts of the measurement window, and measures a future window instead.
+func (x *instanceSwitchRecorder) moveWindow(from, to protocols.Time) {
+	if x != nil {
+		x.windowStart, x.windowEnd, x.abortCount = from, to, 0
+		clear(x.answeredInWindow)
+	}
+}
+
 // countAnswered counts n requests that an instance served. With gateways, n counts the devices' transactions.
 func (x *instanceSwitchRecorder) countAnswered(at protocols.Time, instance uint64, n int) {
 	if x != nil && at >= x.windowStart && at < x.windowEnd {

@@ -203,3 +203,10 @@ func (c *Checker) Report() Report { return c.findings.report() }
 
 // Executed returns the length of the agreed order.
 func (c *Checker) Executed() uint64 { return c.order.agreedLength }
+
+// MoveDeadline replaces Config.Deadline, unless that is 0 and so disables the check.
+func (c *Checker) MoveDeadline(deadline protocols.Time) {
+	if c.cfg.Deadline > 0 {
+		c.cfg.Deadline = deadline
+	}
+}

@@ -147,6 +147,14 @@ func (l *Closed) Further(now protocols.Time, operations int) {
 	l.scheduleWake(now)
 }
 
+// SetUntil replaces Config.Until. Call it before the load has ended, with a time that has not passed yet.
+func (l *Closed) SetUntil(until time.Duration) {
+	l.pool.cfg.Until, l.end = until, never
+	if until > 0 {
+		l.end = l.startedAt.Add(until)
+	}
+}
+
 // Idle reports whether the load has ended and has no outstanding operations.
 func (l *Closed) Idle(now protocols.Time) bool {
 	return l.env != nil && l.stats.Open == 0 && now >= l.end

@@ -34,7 +34,7 @@ func TestEntryOfImpreciseRunIsMarked(t *testing.T) {
 		{"7", "latency_p50", "200 [180, 220]"},
 		{"7", "latency_p99", "400 (imprecise)"},
 	} {
-		e := entry{column: &column{Metric: c.metric}, where: suite.Match{"n": {c.n}}}
+		e := entry{column: &column{Metric: c.metric}, where: suite.Match{"n": c.n}}
 		text, err := e.formatWithInterval(s, groups)
 		require.NoError(t, err)
 		require.Equal(t, c.want, text)

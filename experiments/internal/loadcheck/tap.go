@@ -38,6 +38,12 @@ func NewTap(s *scenario.Scenario) *Tap {
 	return t
 }
 
+// MoveWindow discards the measurements, and measures a window that has not begun yet instead.
+func (t *Tap) MoveWindow(w scenario.Window) {
+	t.window = w
+	t.sentCount, t.answeredCount, t.inFlightNanos, t.latencyNanos = 0, 0, 0, 0
+}
+
 // Started records the start of the load.
 func (t *Tap) Started(at protocols.Time, clients int) {
 	t.start, t.clientCount = time.Duration(at), clients
@@ -84,4 +90,16 @@ func (t *Tap) isInWindow(at time.Duration) bool { return at >= t.window.Start() 
 
 func (t *Tap) windowOverlap(from, to time.Duration) float64 {
 	return float64(max(min(to, t.window.End())-max(from, t.window.Start()), 0))
+}
+
+// AwaitsRequestBefore reports whether a closed loop has an unanswered request that began before the given time.
+func (e *Evidence) AwaitsRequestBefore(at time.Duration) bool {
+	for _, t := range e.Taps {
+		for _, from := range t.invokedAt { //lint:allow determinism any such request gives the same result
+			if from < at {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -5,6 +5,8 @@
 // [Run] repeats a scenario with increasingly long fixed windows until one of them shows a steady state, and returns
 // that attempt. An attempt is an ordinary run, so the method works for the simulator and for real processes, and its
 // result can be reproduced with a fixed window. All decisions use integers, so they are the same on every architecture.
+//
+// A simulation can instead continue with the next window, and so turn the rejected attempt into warm-up; see [Plan].
 package steady
 
 import (
@@ -32,69 +34,101 @@ const (
 
 // Run measures a resolved scenario with an adaptive window. The callback "attempt" runs a scenario with a fixed window.
 func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scenario) (*result.Outcome, error)) (*result.Outcome, error) {
-	v, growth := cycles.Of(s), int64(1)
-	w, err := v.Cover(minWindow(s), partsPerWindow)
-	if err != nil {
+	return RunWithPlan(c, s, func(fixed *scenario.Scenario, _ *Plan) (*result.Outcome, error) { return attempt(fixed) })
+}
+
+// RunWithPlan is like Run, but an attempt may use the plan to continue with later windows. It then returns the outcome
+// of its last window.
+func RunWithPlan(
+	c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scenario, *Plan) (*result.Outcome, error),
+) (*result.Outcome, error) {
+	p := &Plan{catalog: c, scenario: s, variation: cycles.Of(s), growth: 1}
+	var err error
+	if p.window, err = p.variation.Cover(minWindow(s), partsPerWindow); err != nil {
 		return nil, err
 	}
-	// retry sets the window of the next attempt, extended to whole cycles. It returns false if that extension fails.
-	retry := func(next scenario.Window) bool {
-		next, err := v.Cover(next, partsPerWindow)
-		if err == nil {
-			w = next
-		}
-		return err == nil
-	}
-	var saturated, shifted bool
-	for n := 1; ; n++ {
-		fixed, err := s.WithWindow(c, w)
+	for {
+		p.attempts++
+		fixed, err := s.WithWindow(c, p.window)
 		if err != nil {
 			return nil, err
 		}
-		out, err := attempt(fixed)
+		out, err := attempt(fixed, p)
 		if err != nil {
 			return nil, err
 		}
-		stats.Judge(out, stats.DefaultGates)
-		r, lastChange := out.Result, v.LastChange(w)
-		switch state, _ := r.Judge(); {
-		case state == result.Violated:
-		case loadcheck.Failure(r) != "":
-			r.Steady.Steady = false
-		case r.Safety.Liveness == result.Fail:
-			r.Steady.Steady, r.Steady.Undecided, r.Steady.Reason = false, true, "requests remained unanswered"
-		case r.Steady.Saturated:
-			// The backlog grew. That can happen by chance or while clients connect, so retry once before concluding that the
-			// load exceeds the capacity. Do not retry if the window covers bursts or changing conditions.
-			if !saturated && !v.Bursty && lastChange == 0 && retry(lengthen(w, 2)) {
-				saturated = true
-				continue
-			}
-		default:
-			reason, factor := assessSteadiness(s, v, w, out)
-			if factor > 1 && !shifted && n < maxAttempts && !v.Cyclic() &&
-				beginsInTransient(metricOf(s).bySlice(&out.Load.Slices), int64(s.Window.Precision)) {
-				w.Warmup, shifted = w.Warmup+w.Measure/2, true // only once, because noise can resemble a transient
-				continue
-			}
-			if reason != "" && n < maxAttempts && (factor == 1 || 2*growth <= maxWindowGrowth) {
-				factor = min(factor, maxWindowGrowth/growth)
-				if growth *= factor; retry(Cover(lengthen(w, factor), meanLatency(out))) {
-					continue
-				}
-			}
-			r.Steady.Imprecise = reason != "" && isOnlyImprecise(s, v, w, out)
-			r.Steady.Steady, r.Steady.Undecided, r.Steady.Reason = reason == "", reason != "", reason
+		if p.conclude(out) {
+			return out, nil
 		}
-		if lastChange > 0 {
-			r.Steady.Steady, r.Warnings = false, append(r.Warnings, cycles.TransientWarning(lastChange))
-		}
-		r.Cell, r.ConfigHash = s.ID(), s.Hash()
-		r.Steady.WarmupS, r.Steady.CooldownS = result.Seconds(w.Warmup), result.Seconds(w.Cooldown)
-		r.Steady.Attempts, r.Steady.Interval = n, result.Fixed(goodputHalfWidthPPM(v, out))
-		r.Steady.LatencyInterval = result.Fixed(latencyHalfWidthPPM(v, out))
-		return out, nil
 	}
+}
+
+// conclude judges the outcome of the current window. It either completes the result and returns true, or chooses the
+// next window.
+func (p *Plan) conclude(out *result.Outcome) bool {
+	stats.Judge(out, stats.DefaultGates)
+	s, v, w, r := p.scenario, p.variation, p.window, out.Result
+	lastChange := v.LastChange(w)
+	switch state, _ := r.Judge(); {
+	case state == result.Violated:
+	case loadcheck.Failure(r) != "":
+		r.Steady.Steady = false
+	case r.Safety.Liveness == result.Fail:
+		r.Steady.Steady, r.Steady.Undecided, r.Steady.Reason = false, true, "requests remained unanswered"
+	case r.Steady.Saturated:
+		// The backlog grew. That can happen by chance or while clients connect, so retry once before concluding that the
+		// load exceeds the capacity. Do not retry if the window covers bursts or changing conditions.
+		if !p.wasSaturated && !v.Bursty && lastChange == 0 && p.setWindow(lengthen(w, 2)) {
+			p.wasSaturated = true
+			return false
+		}
+	default:
+		reason, retry := p.lengthenIfUnsteady(out)
+		if retry {
+			return false
+		}
+		r.Steady.Imprecise = reason != "" && isOnlyImprecise(s, v, w, out)
+		r.Steady.Steady, r.Steady.Undecided, r.Steady.Reason = reason == "", reason != "", reason
+	}
+	if lastChange > 0 {
+		r.Steady.Steady, r.Warnings = false, append(r.Warnings, cycles.TransientWarning(lastChange))
+	}
+	r.Cell, r.ConfigHash = s.ID(), s.Hash()
+	r.Steady.WarmupS, r.Steady.CooldownS = result.Seconds(w.Warmup), result.Seconds(w.Cooldown)
+	r.Steady.Attempts, r.Steady.Interval = p.attempts, result.Fixed(goodputHalfWidthPPM(v, out))
+	r.Steady.LatencyInterval = result.Fixed(latencyHalfWidthPPM(v, out))
+	return true
+}
+
+// lengthenIfUnsteady returns why the current window is not steady, or "" if it is steady. The result "retry" is true if
+// it has chosen another window.
+func (p *Plan) lengthenIfUnsteady(out *result.Outcome) (reason string, retry bool) {
+	s, w := p.scenario, p.window
+	reason, factor := assessSteadiness(s, p.variation, w, out)
+	if reason == "" || p.attempts >= maxAttempts {
+		return reason, false
+	}
+	if factor > 1 && !p.wasShifted && !p.variation.Cyclic() &&
+		beginsInTransient(metricOf(s).bySlice(&out.Load.Slices), int64(s.Window.Precision)) {
+		p.window.Warmup += w.Measure / 2
+		p.wasShifted = true // only once, because noise can resemble a transient
+		return reason, true
+	}
+	if factor > 1 && 2*p.growth > maxWindowGrowth {
+		return reason, false
+	}
+	factor = min(factor, maxWindowGrowth/p.growth)
+	p.growth *= factor
+	return reason, p.setWindow(Cover(lengthen(w, factor), meanLatency(out)))
+}
+
+// setWindow sets the window of the next attempt, extended to whole cycles. It returns false if that extension fails.
+func (p *Plan) setWindow(next scenario.Window) bool {
+	next, err := p.variation.Cover(next, partsPerWindow)
+	if err == nil {
+		p.window = next
+	}
+	return err == nil
 }
 
 // Check returns the usage error with which Run would refuse a resolved scenario. Scenario.Resolve does not include this
