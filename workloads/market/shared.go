@@ -52,7 +52,25 @@ func (r *sharedReplica) Apply(op []byte, verify protocols.Verify) []byte {
 }
 
 // Query implements protocols.Application.
-func (r *sharedReplica) Query(q []byte) []byte { return r.exec.checkOut(r.current()).Query(q) }
+func (r *sharedReplica) Query(q []byte) []byte {
+	if bytes.Equal(q, NewQuery(QueryClock)) {
+		return r.exec.queryClock(r.current(), q)
+	}
+	return r.exec.checkOut(r.current()).Query(q)
+}
+
+// queryClock answers q, the query of the clock, in the state of node n. A portal reads the clock after every tick while
+// it lags behind the replicas, so a rollback of the working copy would execute all bundles in flight twice.
+func (x *sharedExecution) queryClock(n *historyNode, q []byte) []byte {
+	w := x.copyForChecks(n)
+	defer rewindRow(w.clock, 0, n.version)()
+	answer := w.Query(q)
+	header := answerHeader{status: answer[0], version: n.version}
+	out := codec{isEncoding: true}
+	header.encodeOrDecode(&out)
+	copy(answer, out.b)
+	return answer
+}
 
 // Audit implements protocols.Auditor.
 func (r *sharedReplica) Audit() error { return r.exec.checkOut(r.current()).Audit() }

@@ -61,3 +61,21 @@ func TestSharedExecutionDecodesBundleOnceForChecks(t *testing.T) {
 }
 
 func equalChecks(a, b protocols.SigCheck) bool { return sameCheck(&a, &b) }
+
+func TestLaggingReplicaReadsClockWithoutRollback(t *testing.T) {
+	x, c := newGeneratorExecution(t, bundleRulesVersion, 128), newTxGenerator(testWithRules{t, bundleRulesVersion}, 1)
+	ahead, lagging, q := x.newReplica(), x.newReplica(), NewQuery(QueryClock)
+	ticks := 0
+	for range 300 {
+		want, before, op := c.s.Query(q), c.s.Now(), c.next()
+		c.s.Apply(op, c.verify)
+		ahead.Apply(op, c.verify)
+		require.Equal(t, want, lagging.Query(q))
+		if c.s.Now() != before {
+			ticks++
+			require.Equal(t, ahead.Version(), x.copies[0].version)
+		}
+		lagging.Apply(op, c.verify)
+	}
+	require.Positive(t, ticks)
+}

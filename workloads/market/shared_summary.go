@@ -100,7 +100,7 @@ func (t *tableStore[K, V]) hashChangedRows(h *rowHasher, version uint64) {
 	if first == len(t.undo) {
 		return
 	}
-	seen := make(map[K]bool)
+	seen := make(map[K]bool, len(t.undo)-first)
 	for i := first; i < len(t.undo); i++ {
 		u := &t.undo[i]
 		if seen[u.key] {
