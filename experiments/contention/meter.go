@@ -3,6 +3,7 @@
 package contention
 
 import (
+	"github.com/edgebft/edgebft/experiments/internal/tally"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/commute"
@@ -12,17 +13,20 @@ import (
 // although the times may deviate from that order by the clock skew between hosts. It is not safe for concurrent use.
 type Meter struct {
 	keysTouchedBy commute.Func
-	from, to      protocols.Time
+	spans         tally.Spans[meterCounts]
 
 	openOps             map[operationKey][]commute.Touch
 	openOpsByClient     map[protocols.NodeID]int // the number of open operations per client
 	useByKey            map[uint64]*keyUse
 	conflictingKeyCount int // keys on which two open operations conflict
 
+	reusableTouchSlices [][]commute.Touch
+}
+
+type meterCounts struct {
 	lastEventTime          protocols.Time
 	busyClientNanos        int64 // the number of clients with an open operation, integrated over time, in ns
 	invocations, conflicts int64
-	reusableTouchSlices    [][]commute.Touch
 }
 
 type operationKey struct {
@@ -48,23 +52,24 @@ func (u *keyUse) hasConflict() bool {
 // accesses. If that function is nil, semantic conflicts are not measured.
 func NewMeter(touches commute.Func, from, to protocols.Time) *Meter {
 	return &Meter{
-		keysTouchedBy: touches, from: from, to: to, lastEventTime: from,
+		keysTouchedBy: touches, spans: tally.New[meterCounts](from, to),
 		openOps: make(map[operationKey][]commute.Touch), openOpsByClient: make(map[protocols.NodeID]int),
 		useByKey: make(map[uint64]*keyUse),
 	}
 }
 
-// MoveWindow discards the measurements, and measures the future interval [from, to) instead.
-func (m *Meter) MoveWindow(from, to protocols.Time) {
-	m.from, m.to, m.lastEventTime = from, to, from
-	m.busyClientNanos, m.invocations, m.conflicts = 0, 0, 0
-}
+// MoveWindow measures the interval [from, to) instead, and prepares for a later window that starts at "standby". All
+// three times must be in the future, except that "from" may be the value of "standby" in the previous call.
+func (m *Meter) MoveWindow(from, to, standby protocols.Time) { m.spans.Move(from, to, standby) }
 
 // accumulateBusyTime accumulates busyClientNanos up to the given time.
 func (m *Meter) accumulateBusyTime(at protocols.Time) {
-	if at = min(at, m.to); at > m.lastEventTime {
-		m.busyClientNanos += int64(len(m.openOpsByClient)) * int64(at-m.lastEventTime)
-		m.lastEventTime = at
+	for i := range m.spans {
+		s := &m.spans[i]
+		if from, to := max(s.Counts.lastEventTime, s.From), min(at, s.To); to > from {
+			s.Counts.busyClientNanos += int64(len(m.openOpsByClient)) * int64(to-from)
+			s.Counts.lastEventTime = to
+		}
 	}
 }
 
@@ -83,10 +88,12 @@ func (m *Meter) Invoked(at protocols.Time, client protocols.NodeID, id uint64, o
 	for _, t := range list {
 		m.updateKeyUse(t, 1)
 	}
-	if at >= m.from && at < m.to {
-		m.invocations++
-		if m.conflictingKeyCount > 0 {
-			m.conflicts++
+	for i := range m.spans {
+		if s := &m.spans[i]; s.Contains(at) {
+			s.Counts.invocations++
+			if m.conflictingKeyCount > 0 {
+				s.Counts.conflicts++
+			}
 		}
 	}
 }
@@ -144,10 +151,11 @@ func (m *Meter) Restarted(at protocols.Time, client protocols.NodeID) {
 
 // Report sets the fields Overlap and Conflict of r.
 func (m *Meter) Report(r *result.Contention) {
-	m.accumulateBusyTime(m.to)
-	r.Overlap = result.FixedRatio(m.busyClientNanos, max(int64(m.to-m.from), 1))
-	if m.keysTouchedBy != nil && m.invocations > 0 {
-		share := result.FixedRatio(m.conflicts, m.invocations)
+	w := m.spans.Window()
+	m.accumulateBusyTime(w.To)
+	r.Overlap = result.FixedRatio(w.Counts.busyClientNanos, max(int64(w.To-w.From), 1))
+	if m.keysTouchedBy != nil && w.Counts.invocations > 0 {
+		share := result.FixedRatio(w.Counts.conflicts, w.Counts.invocations)
 		r.Conflict = &share
 	}
 }

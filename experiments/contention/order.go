@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/tally"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -17,7 +18,7 @@ import (
 // divergence, so later requests to that instance are not counted. A request is not counted either if an earlier
 // instance executed it, and the addressed instance only repeats the answer from its initial history.
 type Order struct {
-	from, to           protocols.Time
+	spans              tally.Spans[orderCounts]
 	expectedDivergence *Divergence // nil unless all links have the same delay distribution
 
 	arrivalCounts        []uint32 // the number of requests that each replica has received
@@ -27,9 +28,12 @@ type Order struct {
 	lastByClient         map[protocols.NodeID]*request
 	instanceByReplica    []uint64 // the current instance of each replica
 	lastDivergedInstance uint64   // the latest instance with a divergence
-	numRequests          int64
-	numDiverged          int64
-	expectedDiverged     float64
+}
+
+type orderCounts struct {
+	numRequests      int64
+	numDiverged      int64
+	expectedDiverged float64
 }
 
 // maxPredecessors is the number of earlier requests that each request is compared with. maxInFlight limits the requests
@@ -63,17 +67,14 @@ type request struct {
 // argument "expected" predicts the divergence, and may be nil.
 func NewOrder(n int, from, to protocols.Time, expected *Divergence) *Order {
 	return &Order{
-		from: from, to: to, expectedDivergence: expected, arrivalCounts: make([]uint32, n),
+		spans: tally.New[orderCounts](from, to), expectedDivergence: expected, arrivalCounts: make([]uint32, n),
 		inFlight: make(map[requestKey]*request), lastByClient: make(map[protocols.NodeID]*request),
 		instanceByReplica: make([]uint64, n),
 	}
 }
 
-// MoveWindow discards the counts, and counts the requests that are sent between two future times instead.
-func (o *Order) MoveWindow(from, to protocols.Time) {
-	o.from, o.to = from, to
-	o.numRequests, o.numDiverged, o.expectedDiverged = 0, 0, 0
-}
+// MoveWindow is like [Meter.MoveWindow].
+func (o *Order) MoveWindow(from, to, standby protocols.Time) { o.spans.Move(from, to, standby) }
 
 // Observe implements protocols.Observer.
 func (o *Order) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
@@ -164,13 +165,14 @@ func (o *Order) compareWithPredecessors(i int) {
 	if differ {
 		o.lastDivergedInstance = r.round.View
 	}
-	if r.sentAt < o.from || r.sentAt >= o.to {
-		return
-	}
-	o.numRequests++
-	o.expectedDiverged += 1 - same
-	if differ {
-		o.numDiverged++
+	for k := range o.spans {
+		if s := &o.spans[k]; s.Contains(r.sentAt) {
+			s.Counts.numRequests++
+			s.Counts.expectedDiverged += 1 - same
+			if differ {
+				s.Counts.numDiverged++
+			}
+		}
 	}
 }
 
@@ -200,14 +202,15 @@ func (o *Order) Finish(protocols.Time) []protocols.Violation {
 
 // Report fills in the order divergence of r. The divergence stays unset if no request went to several replicas.
 func (o *Order) Report(r *result.Contention) {
-	r.Requests = o.numRequests
-	if o.numRequests == 0 {
+	c := o.spans.Window().Counts
+	r.Requests = c.numRequests
+	if c.numRequests == 0 {
 		return
 	}
-	share := result.FixedRatio(o.numDiverged, o.numRequests)
+	share := result.FixedRatio(c.numDiverged, c.numRequests)
 	r.Divergence = &share
 	if o.expectedDivergence != nil {
-		expected := result.Fixed(o.expectedDiverged / float64(o.numRequests) * 1e6)
+		expected := result.Fixed(c.expectedDiverged / float64(c.numRequests) * 1e6)
 		r.Expected = &expected
 	}
 }

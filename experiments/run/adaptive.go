@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/internal/steady"
+	"github.com/edgebft/edgebft/experiments/internal/tally"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/protocols"
@@ -62,6 +63,10 @@ type adaptiveWindow struct {
 	plan *steady.Plan
 	// samples are held back because a recorder needs its window in advance.
 	samples []protocols.Sample
+	// standbyStart is a time within the current window from which the next window can be measured, or tally.Never.
+	// standbyCounters holds the counters at that time, once it has passed.
+	standbyStart    protocols.Time
+	standbyCounters []counters
 }
 
 // record passes a sample to the recorder, or holds it back until the window is final.
@@ -93,6 +98,7 @@ func (x *run) findWindow(ctx context.Context) error {
 	}
 	plan := x.adaptive.plan
 	x.setLoadEnd(0)
+	x.moveMeters()
 	for {
 		complete, err := x.awaitRequestsOfWindow(ctx)
 		if err != nil {
@@ -123,7 +129,13 @@ func (x *run) findWindow(ctx context.Context) error {
 // end of the window have ended. It returns false if the run has stopped, the window has become final, or the wait has
 // doubled the length of the run.
 func (x *run) awaitRequestsOfWindow(ctx context.Context) (complete bool, err error) {
-	w := x.s.Window
+	w, a := x.s.Window, x.adaptive
+	if a.standbyStart != tally.Never {
+		if err := x.advance(ctx, a.standbyStart); err != nil {
+			return false, err
+		}
+		a.standbyCounters = []counters{x.readCounters()}
+	}
 	at := w.Total() - reviewLead
 	if at < w.End() {
 		at += reviewInterval
@@ -140,7 +152,7 @@ func (x *run) awaitRequestsOfWindow(ctx context.Context) (complete bool, err err
 }
 
 // reviewWindow returns the scenario with the next window, or nil if the run should end with the current window.
-func (x *run) reviewWindow(earliestStart time.Duration) (*scenario.Scenario, error) {
+func (x *run) reviewWindow(soon time.Duration) (*scenario.Scenario, error) {
 	preview, err := x.newRecorder(nil)
 	if err != nil {
 		return nil, err
@@ -150,21 +162,37 @@ func (x *run) reviewWindow(earliestStart time.Duration) (*scenario.Scenario, err
 			preview.Add(sample)
 		}
 	}
-	return x.adaptive.plan.Continue(x.s, preview.Finish(), earliestStart)
+	return x.adaptive.plan.Continue(x.s, preview.Finish(), time.Duration(x.adaptive.standbyStart), soon)
 }
 
-// moveWindow makes all meters discard their measurements and measure the window of the given scenario instead.
+// moveWindow makes the run measure the window of the given scenario instead.
 func (x *run) moveWindow(s *scenario.Scenario) (err error) {
 	x.s, x.windowCounters, x.watchedRun.Total = s, nil, s.Window.Total()
-	from, to := protocols.Time(s.Window.Start()), protocols.Time(s.Window.End())
-	x.contentionMeter.MoveWindow(from, to)
-	x.arrivalOrder.MoveWindow(from, to)
-	x.switches.moveWindow(from, to)
-	for _, tap := range x.validityEvidence.Taps {
-		tap.MoveWindow(s.Window)
+	if protocols.Time(s.Window.Start()) == x.adaptive.standbyStart {
+		x.windowCounters = x.adaptive.standbyCounters
 	}
+	x.moveMeters()
 	x.recorder, err = x.newRecorder(x.workload.App.Classes)
 	return err
+}
+
+// moveMeters points the meters at the window of x.s. They also count from the start that the plan prefers for the next
+// window, unless that time has passed.
+func (x *run) moveMeters() {
+	from, to := protocols.Time(x.s.Window.Start()), protocols.Time(x.s.Window.End())
+	standby := protocols.Time(x.adaptive.plan.NextStart())
+	if standby < x.Sim.Now().Add(reviewLead) {
+		standby = tally.Never
+	}
+	x.adaptive.standbyStart = standby
+	x.contentionMeter.MoveWindow(from, to, standby)
+	x.arrivalOrder.MoveWindow(from, to, standby)
+	if x.switches != nil {
+		x.switches.spans.Move(from, to, standby)
+	}
+	for _, tap := range x.validityEvidence.Taps {
+		tap.MoveWindow(from, to, standby)
+	}
 }
 
 // setLoadEnd sets the end of the load, which must be a closed loop. If end is 0, the load is endless.

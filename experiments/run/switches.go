@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/edgebft/edgebft/experiments/internal/shares"
+	"github.com/edgebft/edgebft/experiments/internal/tally"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -19,11 +20,22 @@ type instanceSwitchRecorder struct {
 	recordedSwitches   []result.Switch
 	firstPendingSwitch int // index in recordedSwitches of the first instance switch that still awaits a commit
 
-	stopCounts, committedCounts, answeredInWindow shares.Counts
-	// windowStart and windowEnd bound the measurement window. abortCount counts how often an instance of the
-	// composition's first protocol ended within that window.
-	windowStart, windowEnd protocols.Time
-	abortCount             int64
+	stopCounts, committedCounts shares.Counts
+	spans                       tally.Spans[switchCounts]
+}
+
+// switchCounts holds the counts of a measurement window.
+type switchCounts struct {
+	answered shares.Counts // nil until it is needed
+	// aborts counts how often an instance of the composition's first protocol ended.
+	aborts int64
+}
+
+func (x *instanceSwitchRecorder) answeredIn(s *tally.Span[switchCounts]) shares.Counts {
+	if s.Counts.answered == nil {
+		s.Counts.answered = make(shares.Counts, len(x.instanceKinds))
+	}
+	return s.Counts.answered
 }
 
 // newInstanceSwitchRecorder returns nil unless the protocol is a composition.
@@ -35,23 +47,20 @@ func newInstanceSwitchRecorder(
 	}
 	n := len(e.Instances)
 	return &instanceSwitchRecorder{
-		instanceKinds: e.Instances, isCorrect: correct, timeCollector: ignored, windowStart: from, windowEnd: to,
-		stopCounts: make(shares.Counts, n), committedCounts: make(shares.Counts, n), answeredInWindow: make(shares.Counts, n),
-	}
-}
-
-// moveWindow discards the counts of the measurement window, and measures a future window instead.
-func (x *instanceSwitchRecorder) moveWindow(from, to protocols.Time) {
-	if x != nil {
-		x.windowStart, x.windowEnd, x.abortCount = from, to, 0
-		clear(x.answeredInWindow)
+		instanceKinds: e.Instances, isCorrect: correct, timeCollector: ignored, spans: tally.New[switchCounts](from, to),
+		stopCounts: make(shares.Counts, n), committedCounts: make(shares.Counts, n),
 	}
 }
 
 // countAnswered counts n requests that an instance served. With gateways, n counts the devices' transactions.
 func (x *instanceSwitchRecorder) countAnswered(at protocols.Time, instance uint64, n int) {
-	if x != nil && at >= x.windowStart && at < x.windowEnd {
-		x.answeredInWindow.Add(instance, int64(n))
+	if x == nil {
+		return
+	}
+	for i := range x.spans {
+		if s := &x.spans[i]; s.Contains(at) {
+			x.answeredIn(s).Add(instance, int64(n))
+		}
 	}
 }
 
@@ -80,8 +89,10 @@ func (x *instanceSwitchRecorder) recordStop(at protocols.Time, e *protocols.Inst
 	x.lastEndedInstance = e.Instance
 	from := shares.Kind(x.instanceKinds, e.Instance)
 	x.stopCounts.Add(e.Instance, 1)
-	if from == x.instanceKinds[0] && at >= x.windowStart && at < x.windowEnd {
-		x.abortCount++
+	for i := range x.spans {
+		if s := &x.spans[i]; from == x.instanceKinds[0] && s.Contains(at) {
+			s.Counts.aborts++
+		}
 	}
 	if len(x.recordedSwitches) < shares.MaxSwitches {
 		x.recordedSwitches = append(x.recordedSwitches, result.Switch{
@@ -99,9 +110,11 @@ func (x *instanceSwitchRecorder) report(r *result.Result) {
 	if x == nil {
 		return
 	}
-	r.Switches, r.Instances = x.recordedSwitches, shares.Instances(x.instanceKinds, x.stopCounts, x.committedCounts, x.answeredInWindow)
+	window := x.spans.Window()
+	r.Switches = x.recordedSwitches
+	r.Instances = shares.Instances(x.instanceKinds, x.stopCounts, x.committedCounts, x.answeredIn(window))
 	if r.Contention != nil {
-		r.Contention.Aborts = &x.abortCount
+		r.Contention.Aborts = &window.Counts.aborts
 	}
 	for _, k := range r.Instances {
 		r.InstanceChanges += k.Ended

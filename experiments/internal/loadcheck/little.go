@@ -36,13 +36,15 @@ func checkLittlesLaw(r *result.Result, s *scenario.Scenario, e Evidence) []strin
 	var sent, answered int64
 	for _, t := range e.Taps {
 		t.finish()
+		window := t.spans.Window()
+		c := window.Counts
 		if mayPause {
-			busy += t.inFlightNanos
+			busy += c.inFlightNanos
 		} else {
-			busy += float64(float64(t.clientCount*w.Outstanding) * t.windowOverlap(t.start, t.start+s.Window.Total()))
+			busy += float64(float64(t.clientCount*w.Outstanding) * overlap(window, t.start, t.start+s.Window.Total()))
 		}
-		edges += t.inFlightNanos - t.latencyNanos
-		sent, answered = sent+t.sentCount, answered+t.answeredCount
+		edges += c.inFlightNanos - c.latencyNanos
+		sent, answered = sent+c.sentCount, answered+c.answeredCount
 	}
 	differs := func(got, want, rounding float64) bool { return math.Abs(got-want)-rounding > littlesLawTolerance*want }
 	count, window := r.LatencyMS.Count, float64(s.Window.Measure)

@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/tally"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
@@ -15,12 +16,14 @@ import (
 // therefore shares no state with the latency samples. Times count from the start of the run. A Tap is not safe for
 // concurrent use.
 type Tap struct {
-	window      scenario.Window
+	spans       tally.Spans[tapCounts]
 	timeout     time.Duration
 	start       time.Duration
 	clientCount int                      // 0 until the load starts
 	invokedAt   map[uint64]time.Duration // invocation times by request id; nil in an open loop
+}
 
+type tapCounts struct {
 	// sentCount counts the requests that began in the window. answeredCount counts the requests that were answered in the
 	// window, before their timeout.
 	sentCount, answeredCount int64
@@ -31,18 +34,16 @@ type Tap struct {
 
 // NewTap returns a tap for a resolved scenario.
 func NewTap(s *scenario.Scenario) *Tap {
-	t := &Tap{window: s.Window, timeout: s.Workload.Timeout.Std()}
+	from, to := protocols.Time(s.Window.Start()), protocols.Time(s.Window.End())
+	t := &Tap{spans: tally.New[tapCounts](from, to), timeout: s.Workload.Timeout.Std()}
 	if s.Workload.Kind == workloads.Closed {
 		t.invokedAt = map[uint64]time.Duration{}
 	}
 	return t
 }
 
-// MoveWindow discards the measurements, and measures a window that has not begun yet instead.
-func (t *Tap) MoveWindow(w scenario.Window) {
-	t.window = w
-	t.sentCount, t.answeredCount, t.inFlightNanos, t.latencyNanos = 0, 0, 0, 0
-}
+// MoveWindow moves the measurement window; see [tally.Spans.Move].
+func (t *Tap) MoveWindow(from, to, standby protocols.Time) { t.spans.Move(from, to, standby) }
 
 // Started records the start of the load.
 func (t *Tap) Started(at protocols.Time, clients int) {
@@ -76,20 +77,22 @@ func (t *Tap) Abandon(at protocols.Time) {
 func (t *Tap) finish() { t.Abandon(math.MaxInt64) }
 
 func (t *Tap) add(from, to, latency time.Duration) {
-	t.inFlightNanos += t.windowOverlap(from, to)
-	if t.isInWindow(from) {
-		t.sentCount++
-		t.latencyNanos += float64(latency)
-	}
-	if t.isInWindow(to) && latency < t.timeout {
-		t.answeredCount++
+	for i := range t.spans {
+		s := &t.spans[i]
+		s.Counts.inFlightNanos += overlap(s, from, to)
+		if s.Contains(protocols.Time(from)) {
+			s.Counts.sentCount++
+			s.Counts.latencyNanos += float64(latency)
+		}
+		if s.Contains(protocols.Time(to)) && latency < t.timeout {
+			s.Counts.answeredCount++
+		}
 	}
 }
 
-func (t *Tap) isInWindow(at time.Duration) bool { return at >= t.window.Start() && at < t.window.End() }
-
-func (t *Tap) windowOverlap(from, to time.Duration) float64 {
-	return float64(max(min(to, t.window.End())-max(from, t.window.Start()), 0))
+// overlap returns the nanoseconds that an interval shares with a span.
+func overlap(s *tally.Span[tapCounts], from, to time.Duration) float64 {
+	return float64(max(min(protocols.Time(to), s.To)-max(protocols.Time(from), s.From), 0))
 }
 
 // AwaitsRequestBefore reports whether a closed loop has an unanswered request that began before the given time.

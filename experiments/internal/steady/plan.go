@@ -40,11 +40,14 @@ func (p *Plan) CanContinue() bool {
 	return isBackToBack && isConstant && isUnsized
 }
 
+// NextStart returns the start of the next window if the current window turns out to be noisy or to drift.
+func (p *Plan) NextStart() time.Duration { return lengthen(p.window, 2).Start() }
+
 // Continue judges the current window by its load measurements; "fixed" is the scenario with that window. If another
-// window is needed, Continue returns the scenario with that window, which starts no earlier than earliestStart.
-// Otherwise it returns nil.
+// window is needed, Continue returns the scenario with that window, and otherwise nil. The attempt can measure a window
+// that ends after "soon", and that starts either at "standby" or no earlier than "soon".
 func (p *Plan) Continue(
-	fixed *scenario.Scenario, l *result.Load, earliestStart time.Duration,
+	fixed *scenario.Scenario, l *result.Load, standby, soon time.Duration,
 ) (*scenario.Scenario, error) {
 	preview := &result.Outcome{Result: result.New(fixed), Load: l}
 	preview.Result.SetLoad(l)
@@ -55,7 +58,11 @@ func (p *Plan) Continue(
 		return nil, nil
 	}
 	next.attempts++
-	next.window.Warmup = max(next.window.Warmup, strict.Duration(earliestStart))
+	if w := &next.window; w.Start() <= standby && standby < soon && standby+w.Measure.Std() > soon {
+		w.Warmup = strict.Duration(standby)
+	} else {
+		w.Warmup = max(w.Warmup, strict.Duration(soon))
+	}
 	*p = next
 	return p.scenario.WithWindow(p.catalog, p.window)
 }

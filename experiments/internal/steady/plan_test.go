@@ -5,6 +5,7 @@ package steady_test
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -42,19 +43,23 @@ func TestContinuedRunEqualsRunWithFinalWindow(t *testing.T) {
 			found := got.Result.Steady
 			require.Greater(t, found.Attempts, 1)
 			require.Equal(t, c.continued, simulations == 1)
-
-			fixed, err := s.WithWindow(run.Catalog(), scenario.Window{
-				Warmup: strict.Duration(found.WarmupS), Measure: strict.Duration(got.Result.DurationS),
-				Cooldown: strict.Duration(found.CooldownS),
-			})
-			require.NoError(t, err)
-			want := simulate(t.Context(), t, fixed)
-			r := got.Result
-			r.Cell, r.ConfigHash, r.Steady = want.Result.Cell, want.Result.ConfigHash, want.Result.Steady
-			require.Equal(t, want.Result, r)
-			require.Equal(t, want.Load.Rows, got.Load.Rows)
-			require.Equal(t, want.Timeline, got.Timeline)
+			requireEqualsFixedRun(t, s, got)
 		})
+	}
+}
+
+func TestNextWindowStartsInsideRejectedWindow(t *testing.T) {
+	for _, protocol := range []string{"quorum", "chain"} {
+		s, err := resolve(`{clients: 4, topology: site-2.4ghz, workload: {app: kv},
+  window: {warmup: 1s, measure: 2s, precision: 1%}}`, "protocol="+protocol)
+		require.NoError(t, err)
+		got := simulate(t.Context(), t, s)
+		found := got.Result.Steady
+		require.Greater(t, found.Attempts, 1, protocol)
+		// Each window is at least twice as long as the last, so their halves add up to less than the final window.
+		require.Less(t, found.WarmupS, got.Result.DurationS, protocol)
+		require.Zero(t, time.Duration(found.WarmupS)%time.Second, protocol)
+		requireEqualsFixedRun(t, s, got)
 	}
 }
 
@@ -64,4 +69,19 @@ func simulate(ctx context.Context, t *testing.T, s *scenario.Scenario) *result.O
 	require.NoError(t, err)
 	out.Result.Sim.WallS, out.Result.Sim.EventsPerS = 0, 0
 	return out
+}
+
+func requireEqualsFixedRun(t *testing.T, s *scenario.Scenario, got *result.Outcome) {
+	found := got.Result.Steady
+	fixed, err := s.WithWindow(run.Catalog(), scenario.Window{
+		Warmup: strict.Duration(found.WarmupS), Measure: strict.Duration(got.Result.DurationS),
+		Cooldown: strict.Duration(found.CooldownS),
+	})
+	require.NoError(t, err)
+	want := simulate(t.Context(), t, fixed)
+	r := got.Result
+	r.Cell, r.ConfigHash, r.Steady = want.Result.Cell, want.Result.ConfigHash, want.Result.Steady
+	require.Equal(t, want.Result, r)
+	require.Equal(t, want.Load.Rows, got.Load.Rows)
+	require.Equal(t, want.Timeline, got.Timeline)
 }

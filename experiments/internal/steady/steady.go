@@ -6,7 +6,7 @@
 // that attempt. An attempt is an ordinary run, so the method works for the simulator and for real processes, and its
 // result can be reproduced with a fixed window. All decisions use integers, so they are the same on every architecture.
 //
-// A simulation can instead continue with the next window, and so turn the rejected attempt into warm-up; see [Plan].
+// A simulation can instead continue with the next window, and so keep the work of the rejected attempt; see [Plan].
 package steady
 
 import (
