@@ -103,9 +103,9 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 	}
 	run(0, "key rotate edge")
 	require.Contains(t, run(exit.Usage, "upgrade edge"), "runs the installed binary")
-	require.Contains(t, run(0, "admin approve edge/proposal.yaml --key a"), "the cluster version changes to 6 (was 1)")
+	require.Contains(t, run(0, "admin approve edge/proposal.yaml --key a"), "the cluster version changes to 7 (was 1)")
 	require.NotContains(t, run(exit.Usage, "upgrade edge"), "runs the installed binary", "no replica restarts while approvals are pending")
 	approve("b")
-	require.Equal(t, "edge is at version 6", run(0, "upgrade edge"))
+	require.Equal(t, "edge is at version 7", run(0, "upgrade edge"))
 	require.Contains(t, run(0, "admin list edge"), "epoch 7:")
 }

@@ -69,7 +69,7 @@ func TestUpgradeRejectsBadOptions(t *testing.T) {
 		"options.block=0":                       "1 to 4096",
 		"options.block=4097":                    "1 to 4096",
 		"options.edge=maybe":                    "cannot set",
-		"options.checkpoint=8":                  "only options.block and options.edge",
+		"options.checkpoint=8":                  "only options.block, options.edge and options.forwarder_from",
 		"options.block=1 --set options.block=2": "set twice",
 		"options.block=1 --rules 7":             "separate command",
 	} {
