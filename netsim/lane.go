@@ -113,6 +113,7 @@ func (s *Sim) runLane(l *lane) {
 		if h := l.host; h.profile != nil && len(h.cpu.busyUntil) > 0 {
 			core = h.cpu.leastBusyCore()
 			start = max(start, h.cpu.busyUntil[core])
+			l.proc.stats.CoreWait += start - s.now
 		}
 		it := l.inbox.popFront()
 		s.step(l, &it, start, core)

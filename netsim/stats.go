@@ -64,6 +64,7 @@ type NodeStats struct {
 	// outside the lanes, on multi-core hosts.
 	CPU          int64
 	LaneCPU      []int64
+	CoreWait     int64 // ns for which steps waited for a core that other work occupied, unless cores are time-sliced
 	AdmissionCPU int64
 	Steps        uint64
 	// Queued is the total time in ns that handled items waited for their lane and a core after becoming ready. Divided

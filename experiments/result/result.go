@@ -335,7 +335,7 @@ type Validity struct {
 	// disk or its link), in thousandths of the window; -1 is unknown.
 	BottleneckPermille int `json:"bottleneck_permille" doc:"utilisation of the busiest lane, host, disk or link of a replica, or of a shared channel; for portal-window, the share of time that it was full; -1 is unknown"`
 	// Bottleneck is empty where BottleneckPermille is unknown.
-	Bottleneck string `json:"bottleneck,omitempty" doc:"the busiest resource, which need not be the limit (see the top-level key bottleneck): core (one single-threaded lane), cpu (all cores of a host), disk, uplink, downlink, bus (to the Wi-Fi radio), channel (shared), site-uplink (shared, in either direction), or portal-window (transactions waited behind a portal's full window for 90 % of the time, and no other resource was that busy)"`
+	Bottleneck string `json:"bottleneck,omitempty" doc:"the busiest resource, which need not be the limit (see the top-level key bottleneck): core (one single-threaded lane), cpu (all cores of a host, or a replica or portal that runs or waits for a core), disk, uplink, downlink, bus (to the Wi-Fi radio), channel (shared), site-uplink (shared, in either direction), or portal-window (transactions waited behind a portal's full window for 90 % of the time, and no other resource was that busy)"`
 	// GeneratorLimited is set if the load generator, and not the protocol, limited the throughput. The run is still
 	// valid.
 	GeneratorLimited bool `json:"generator_limited,omitempty" doc:"the workload left clients of a closed loop idle, so the throughput is a limit of the generator and not of the protocol"`

@@ -64,8 +64,19 @@ func (x *run) findBottleneck(from, to counters) (resource string, busy int64) {
 			}
 		}
 	}
-	// Any saturated resource fills the window too, by slowing down the requests in flight.
+	// An event loop that shares the cores with signature checks is saturated before the cores are, because it also waits
+	// for them. From eight tenths of the time, a larger window gains nothing.
+	isCPUBound := false
 	if !x.isSaturated(busy) {
+		for i, t := range to.runnableTimeByLoop {
+			if runnable := t - from.runnableTimeByLoop[i]; runnable*10 >= int64(x.s.Window.Measure)*8 {
+				consider("cpu", runnable)
+				isCPUBound = true
+			}
+		}
+	}
+	// Any saturated resource fills the window too, by slowing down the requests in flight.
+	if !x.isSaturated(busy) && !isCPUBound {
 		for i, t := range to.fullTimeByPortal {
 			if full := int64(t - from.fullTimeByPortal[i]); x.isSaturated(full) {
 				consider(display.PortalWindow, full)

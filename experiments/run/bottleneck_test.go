@@ -27,6 +27,7 @@ func TestPortalWindowIsNamedOnlyIfNothingElseIsSaturated(t *testing.T) {
 		"long round trips":  {[]string{"topology=wan"}, true},
 		"few devices":       {[]string{"topology=wan", "clients=512"}, false},
 		"saturated channel": {[]string{"topology=site-2.4ghz", "n=7"}, false},
+		"saturated board":   {[]string{"topology=site-wired"}, false},
 	} {
 		set := []string{"clients=2048", "workload={app: market, mix: {transfer: 1}}", "window={warmup: 3s, measure: 1s}"}
 		v := simulatePortals(t, append(set, c.set...)...).Validity

@@ -30,6 +30,7 @@ type counters struct {
 	cpuNanos                             int64
 	cpuByReplica                         []int64                 // per replica
 	busyTimeByLane                       []int64                 // CPU time of each event loop of the non-Byzantine replicas
+	runnableTimeByLoop                   []int64                 // CPU time and wait for a core, of each correct replica or gateway with one lane
 	cpuByGateway                         []int64                 // CPU of each gateway or portal
 	fullTimeByPortal                     []time.Duration         // time behind a full window
 	cpuByHost                            map[netsim.HostID]int64 // CPU time
@@ -87,6 +88,10 @@ func (x *run) readCounters() counters {
 		}
 		c.cpuByHost[n.Host] += n.CPU
 		c.busTimeByHost[n.Host] = n.BusTime
+		isServer := n.ID.IsReplica() || n.ID >= gateway.First && n.ID.IsClient()
+		if isServer && !x.Lies(n.ID) && len(n.LaneCPU) == 1 {
+			c.runnableTimeByLoop = append(c.runnableTimeByLoop, n.LaneCPU[0]+n.CoreWait)
+		}
 		switch {
 		case n.ID.IsReplica():
 			if !x.Lies(n.ID) {

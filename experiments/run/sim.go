@@ -87,7 +87,7 @@ type run struct {
 	changeHardware     func(*assembly.Assembly) // changes the hardware of a rerun; may be nil
 	windowCounters     []counters               // counters at the start and at the end of the measurement window
 	portalWindows      portalsim.Windows
-	adaptive           *adaptiveWindow          // nil once the window is final
+	adaptive           *adaptiveWindow // nil once the window is final
 
 	// The remaining fields are used only for a ledger of a federation, or for the federation's single-cluster baseline.
 	ledger        *fedsim.Ledger
