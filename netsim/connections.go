@@ -15,11 +15,10 @@ type connectionState struct {
 }
 
 // connTable stores until when each connection (source process, destination process, class) is occupied. An entry in the
-// past is equivalent to no entry. Up to maxProcsForDenseTable processes, the table is one array per class in use, with
-// 8 bytes per pair. Larger runs use a hash table that evicts expired entries, so its size is proportional to the
-// connections with messages in flight.
+// past is equivalent to no entry. A dense table is one array per class in use, with 8 bytes per pair. Other runs use a
+// hash table that evicts expired entries, so its size is proportional to the connections with messages in flight.
 type connTable struct {
-	procCount    int
+	procCount    int // 0 selects the hash table
 	denseByClass [protocols.NumClasses][]int64
 	hashEntries  []connEntry
 	usedEntries  int
@@ -30,12 +29,32 @@ type connEntry struct {
 	busyUntil int64
 }
 
-const maxProcsForDenseTable = 4096
+// A run has a dense table up to these numbers of processes. Clients do not connect to each other, so with many client
+// processes most of a dense table would be unused.
+const (
+	maxProcsForDenseTable   = 4096
+	maxClientsForDenseTable = 1024
+)
+
+func newConnTable(procs []*proc) connTable {
+	clients := 0
+	for _, p := range procs {
+		if p.pool != nil {
+			clients++
+		}
+	}
+	if len(procs) > maxProcsForDenseTable || clients > maxClientsForDenseTable {
+		return connTable{}
+	}
+	return connTable{procCount: len(procs)}
+}
+
+func (t *connTable) isDense() bool { return t.procCount > 0 }
 
 // busyUntil returns a pointer to the time until which a connection is occupied. For an idle connection, this is an
 // arbitrary past time. The pointer is valid until the next call.
 func (t *connTable) busyUntil(src, dst int32, class protocols.Class, now int64) *int64 {
-	if t.procCount <= maxProcsForDenseTable {
+	if t.isDense() {
 		d := t.denseByClass[class]
 		if d == nil {
 			d = make([]int64, t.procCount*t.procCount)

@@ -691,7 +691,7 @@ func TestRestartResetsConnections(t *testing.T) {
 	s.run(time.Second)
 	require.Equal(t, []protocols.Time{protocols.Time(5*ms + 1), protocols.Time(55*ms + 1)}, a.times)
 
-	c := connTable{procCount: maxProcsForDenseTable + 1} // this many processes select the hash table
+	var c connTable // the hash table
 	*c.busyUntil(3, 4, 1, 0), *c.busyUntil(4, 3, 1, 0), *c.busyUntil(5, 6, 1, 0) = 100, 100, 100
 	c.resetProcess(3)
 	require.Negative(t, *c.busyUntil(3, 4, 1, 0))

@@ -92,7 +92,7 @@ func TestRadixReleasesStorage(t *testing.T) {
 
 // The dense and hashed connection tables agree on all unexpired entries.
 func TestDenseAndHashedConnTablesAgree(t *testing.T) {
-	dense, hashed := connTable{procCount: 40}, connTable{procCount: maxProcsForDenseTable + 1}
+	dense, hashed := connTable{procCount: 40}, connTable{}
 	now := int64(0)
 	for i := range uint64(200_000) {
 		u := mix64(i)

@@ -99,6 +99,8 @@ type Sim struct {
 	meters    linkMeters
 	scheduler *deliveryScheduler // nil if delays determine the delivery order
 
+	snapshotParts snapshotParts
+
 	// The current step.
 	current        stepState
 	outputs        []output
@@ -271,7 +273,7 @@ func (s *Sim) start() error {
 		}
 	}
 	s.meters.hosts = make([]struct{ up, down linkMeter }, len(s.hosts))
-	s.conns.lastArrival.procCount, s.conns.lastAdmission.procCount = len(s.procs), len(s.procs)
+	s.conns.lastArrival, s.conns.lastAdmission = newConnTable(s.procs), newConnTable(s.procs)
 	s.trackInFlight = len(s.cfg.Faults) > 0 || s.cfg.Interactive || s.cfg.Manual || s.cfg.Priorities != nil
 	// With TCP, acknowledgements and Wi-Fi channels can affect a host at any time. No work can therefore be done early.
 	if s.cfg.Transport == TCP {

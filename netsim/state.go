@@ -37,12 +37,38 @@ func (x *state) Write(b []byte) (int, error) {
 		x.size += int64(len(b))
 		return x.data.Write(b)
 	}
-	b = bytes.Clone(b)
+	b = x.sim.snapshotParts.share(b)
 	x.WriteLazily(int64(len(b)), func(w io.Writer) error {
 		_, err := w.Write(b)
 		return err
 	})
 	return len(b), nil
+}
+
+// snapshotParts holds the latest large parts of snapshots. Replicas write the same parts at about the same time, so one
+// immutable copy can serve them all.
+type snapshotParts struct {
+	recent [8][]byte
+	next   int
+}
+
+// minSharedPartBytes is the size from which a part of a snapshot is shared.
+const minSharedPartBytes = 16 << 10
+
+// share returns a copy of b, which must not be modified.
+func (p *snapshotParts) share(b []byte) []byte {
+	if len(b) < minSharedPartBytes {
+		return bytes.Clone(b)
+	}
+	for _, part := range p.recent {
+		if bytes.Equal(part, b) {
+			return part
+		}
+	}
+	b = bytes.Clone(b)
+	p.recent[p.next] = b
+	p.next = (p.next + 1) % len(p.recent)
+	return b
 }
 
 // WriteLazily appends size bytes that write produces only if the state is ever read.

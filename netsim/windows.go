@@ -50,7 +50,7 @@ func (s *Sim) planLookaheadWindows() {
 	if s.cfg.windows == windowsNever || s.trackInFlight || s.cfg.Transport != Stream || s.cfg.Sink != nil ||
 		s.paths.phases != nil ||
 		s.cfg.Mode != Auto || s.cfg.Streams != StreamsAuto || s.queue.len() > 0 ||
-		len(s.procs) > maxProcsForDenseTable { // the hashed connTable would need an entry for every copy of a broadcast
+		!s.conns.lastArrival.isDense() { // the hashed connTable would need an entry for every copy of a broadcast
 		return
 	}
 	lookahead, pools := int64(noEventTime), 0

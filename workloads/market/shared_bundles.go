@@ -38,6 +38,11 @@ func (g *historySegment) add(n *historyNode, at uint64, maxWeight int) (start ui
 // executedOps reached the given value.
 func (x *sharedExecution) evictBefore(executed uint64) {
 	for i, branches := range x.recentNodes {
+		for _, n := range branches {
+			if n.createdAtOp < executed {
+				n.checks = nil // the node may live on as an ancestor, but a replay needs only failedChecks
+			}
+		}
 		x.recentNodes[i] = slices.DeleteFunc(branches, func(n *historyNode) bool { return n.createdAtOp < executed })
 	}
 	x.copies = slices.DeleteFunc(x.copies, func(w *workingCopy) bool { return w.lastUsedAtOp < executed })
