@@ -12,7 +12,7 @@ import (
 // Gateways configures the gateways between the clients and the replicas. Clients behind gateways are called devices.
 type Gateways struct {
 	Count    int             `key:"count" min:"1" max:"1024" doc:"number of gateways: g0, g1, ..."`
-	Mode     string          `key:"mode" enum:"transparent,anchored,portal,portal-unbundled" doc:"portal: the portals of a deployed marketplace, by default one, without delay; portal-unbundled: the same before ledger rules 7; transparent: requests hold the transactions as devices signed them; anchored: the Merkle root of readings, of which devices get proofs (micro)"`
+	Mode     string          `key:"mode" enum:"transparent,pipelined,anchored,portal,portal-unbundled" doc:"portal: the portals of a deployed marketplace, by default one, without delay; portal-unbundled: the same before ledger rules 7; transparent: requests hold the transactions as devices signed them; pipelined: the same with the batching policy of a portal; anchored: the Merkle root of readings, of which devices get proofs (micro)"`
 	Place    string          `key:"place" enum:"own,replicas" doc:"own: each gateway has its own machine, of the same type as a replica's at that place; replicas: each gateway shares a replica's machine and fails with it"`
 	Batch    int             `key:"batch" min:"1" max:"4096" doc:"maximum number of transactions per request; with portals, per HTTP request of a client host"`
 	Delay    strict.Duration `key:"delay" max:"3600000000000" doc:"maximum batching delay of a transaction, in addition to waiting for the request in flight"`
@@ -36,6 +36,7 @@ func (g *Gateways) Options() gateway.Options {
 	return gateway.Options{
 		Count: g.Count, Anchored: g.Mode == "anchored", Batch: g.Batch, Delay: g.Delay.Std(), Patience: g.Patience.Std(), CheckPPM: int(g.Check),
 		Portals: g.Mode == "portal" || g.Mode == "portal-unbundled", Unbundled: g.Mode == "portal-unbundled",
+		Pipelined: g.Mode == "pipelined",
 	}
 }
 

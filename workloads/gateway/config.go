@@ -40,6 +40,8 @@ type Options struct {
 	// Edge is the protocol's option "edge". If it is set, gateways use a compact request encoding and keep several
 	// requests in flight.
 	Edge bool
+	// Pipelined gives gateways the batching policy of a portal, with any options of the protocol.
+	Pipelined bool
 	// Portals replaces the gateways of this package with the marketplace's portals. Batch and Delay then apply to the
 	// HTTP requests of each client host, and devices do not cross-check replies.
 	//

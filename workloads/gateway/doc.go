@@ -37,6 +37,9 @@
 // Quorum aborts, as it does under contention. The gateway then has one request in flight until Quorum commits again,
 // because replicas do not return to Quorum while clients overlap.
 //
+// With Options.Pipelined, a gateway has the same eight clients without the option "edge", and also overlaps small
+// batches, as a portal does. It thus loads a protocol like a portal, but needs no block certificates.
+//
 // # Crashed and Byzantine gateways
 //
 // A device that gets no reply fails over to the next gateway and stays with it. The ledger stores the last transaction

@@ -7,15 +7,27 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// windowSize is the number of requests that a gateway may have in flight with Options.Edge.
+// windowSize is the number of requests that a gateway may have in flight with Options.Edge or Options.Pipelined.
 const windowSize = batcher.WindowSize
 
-// First is the ID of the first gateway without Options.Edge. Gateways are protocol clients, with higher IDs than all
-// other clients.
+// SaturatingDevices returns how many devices of a closed loop fill the queues of portals, or twice the windows of
+// pipelined gateways. More devices cannot raise the goodput. It returns 0 for other gateways.
+func (o *Options) SaturatingDevices() int {
+	switch {
+	case o.Portals:
+		return o.Count * batcher.MaxQueued
+	case o.Pipelined:
+		return o.Count * 2 * windowSize * o.Batch
+	}
+	return 0
+}
+
+// First is the ID of the first gateway with one request in flight. Gateways are protocol clients, with higher IDs than
+// all other clients.
 const First = protocols.FirstClient + 1<<20
 
-// firstEdgeGatewayID is the first ID of gateways with Options.Edge. The range is separate so that an ID alone
-// identifies its gateway.
+// firstEdgeGatewayID is the first ID of gateways with several requests in flight. The range is separate so that an ID
+// alone identifies its gateway.
 const firstEdgeGatewayID = First + MaxCount
 
 // Portals use a third ID range. The maximum number of portals and the number of IDs per portal are the same as in a
@@ -30,7 +42,7 @@ func (o *Options) IDs(i int) protocols.Group {
 	first, count := First, 1
 	if o.Portals {
 		first, count = firstPortalID, idsPerPortal
-	} else if o.Edge {
+	} else if o.Edge || o.Pipelined {
 		first, count = firstEdgeGatewayID, windowSize
 	}
 	ids := make(protocols.Group, count)

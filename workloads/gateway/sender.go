@@ -23,6 +23,7 @@ func NewNodes(
 		}
 		g = NewGateway(cfg, id, inner)
 		g.window.Instances = instances
+		g.window.LowLatency = cfg.Pipelined
 		onCreate(g, id)
 		return g
 	}

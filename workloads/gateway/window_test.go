@@ -19,7 +19,10 @@ type windowFixture struct {
 }
 
 func newWindowFixture(t *testing.T, instances ...string) *windowFixture {
-	cfg := newTestConfig(t, func(c *Config) { c.Edge, c.Devices, c.Batch, c.Delay = true, 2000, 200, 0 })
+	return startWindow(newTestConfig(t, func(c *Config) { c.Edge, c.Devices, c.Batch, c.Delay = true, 2000, 200, 0 }), instances)
+}
+
+func startWindow(cfg *Config, instances []string) *windowFixture {
 	f := new(windowFixture)
 	newNode := NewNodes(cfg, instances, func(g *Gateway, _ protocols.NodeID) { f.Gateway = g })
 	for k, id := range cfg.IDs(1) {
@@ -70,6 +73,14 @@ func TestWindowDividesQueue(t *testing.T) {
 		f.commit(0, tc.view)
 		require.Equal(t, tc.want, f.inFlight(), tc.name)
 	}
+}
+
+func TestPipelinedGatewayOverlapsSmallBatches(t *testing.T) {
+	cfg := newTestConfig(t, func(c *Config) { c.Pipelined, c.Devices, c.Batch, c.Delay = true, 2000, 200, 0 })
+	f := startWindow(cfg, nil)
+	f.commit(0, 0)
+	f.submit(1, 2, 1)
+	require.Equal(t, batchSizes{1, 1}, f.inFlight())
 }
 
 func TestWindowClosesDuringFailover(t *testing.T) {
