@@ -318,6 +318,8 @@ func (m *measurement) limitingFactor() (cause, detail string) {
 		return cause + " is busiest", fmt.Sprintf(" (%d %% busy)", min(v.BottleneckPermille/10, 100))
 	case m.medianGroup.GeneratorLimited():
 		return "the load generator left clients idle", detail
+	case m.medianGroup.saturatesGateways() && m.medianGroup.Scenario.Gateways.Options().Pipelined:
+		return "the gateway's window is full", detail
 	case m.isLowerBound:
 		return causeUnreachedPeak, detail
 	case v.BottleneckPermille >= 0:

@@ -16,7 +16,8 @@ import (
 
 // Overview summarises the results of a suite in one table and a list of sentences, the most important first. If the
 // suite's first run compares systems, the table shows each system's peak for each set of test conditions in that run.
-// Otherwise the table lists the configurations. A series that is not in the table is named in a sentence.
+// A sentence then names each series that is not in the table. Otherwise the table shows the systems that the suite's
+// first figure compares at several sizes, or else lists the configurations.
 func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Section, sentences []string) {
 	if groups, _ = WithoutShortWindows(groups); len(groups) == 0 {
 		return Section{}, nil
@@ -39,10 +40,13 @@ func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Secti
 		}
 		others = append(others, cards[i])
 	}
-	if len(headline) == 0 {
-		table = configurationTable(groups, s.Columns)
-	} else {
+	switch scaling := scalingCards(s, groups, cards); {
+	case len(headline) > 0:
 		table, sentences = peakTable(headline), append(outcomeLegend(headline), comparisonSentences(headline, others)...)
+	case len(scaling) > 0:
+		table, sentences = sizeTable(scaling), sizeSentences(scaling)
+	default:
+		table = configurationTable(groups, s.Columns)
 	}
 	for _, card := range cards {
 		if card.groups[0].Scenario.Gossip == nil { // the replicas' goodput and latency do not measure gossip

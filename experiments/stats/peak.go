@@ -88,6 +88,13 @@ func peakOf(groups []*Group) *measurement {
 	return m
 }
 
+// saturatesGateways reports whether further devices would only wait in a portal or gateway, or be refused.
+func (g *Group) saturatesGateways() bool {
+	s, options := g.Scenario, g.Scenario.Gateways.Options()
+	devices := options.SaturatingDevices()
+	return devices > 0 && s.Workload.Kind == workloads.Closed && s.Workload.Think == 0 && s.Clients >= devices
+}
+
 // StillRising reports whether a heavier load might give a higher rate. That is the case if the heaviest load of the
 // groups gave a clearly higher rate than all other loads, brought no replica resource near saturation, and was not
 // dominated by queueing.
@@ -98,6 +105,9 @@ func StillRising(groups []*Group, rate Metric) bool {
 	}
 	if isClientSearch(heaviest.Axes) {
 		return searchEndedEarly(groups, rate)
+	}
+	if heaviest.saturatesGateways() {
+		return heaviest.GeneratorLimited()
 	}
 	lighter := math.Inf(-1)
 	for _, g := range groups {

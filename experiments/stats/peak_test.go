@@ -27,6 +27,26 @@ func TestSearchedPeakIsLowerBoundIfOneSeedMissedPlateau(t *testing.T) {
 	}
 }
 
+func TestLoadThatFillsPortalQueueIsPeak(t *testing.T) {
+	for clients, rising := range map[string]bool{"4095": true, "4096": false} {
+		text := "{suite: s, base: {protocol: alpha, gateways: {count: 1}, workload: {kind: closed}}, matrix: {clients: [64, " + clients + "]}}"
+		groups := syntheticGroups(t, text, func(_ *suite.Cell, r *result.Result) { r.GoodputTPS = result.Fixed(r.Clients) * 1e6 })
+		for _, g := range groups {
+			g.Scenario.Gateways.Mode = "portal" // the test's protocols cannot serve portals
+		}
+		require.Equal(t, rising, peakOf(groups).isLowerBound, clients)
+	}
+}
+
+func TestLoadOfTwoGatewayWindowsIsPeak(t *testing.T) {
+	for clients, rising := range map[string]bool{"255": true, "256": false} {
+		text := "{suite: s, base: {protocol: alpha, gateways: {count: 1, mode: pipelined, batch: 16}, workload: {kind: closed}}, " +
+			"matrix: {clients: [64, " + clients + "]}}"
+		groups := syntheticGroups(t, text, func(_ *suite.Cell, r *result.Result) { r.GoodputTPS = result.Fixed(r.Clients) * 1e6 })
+		require.Equal(t, rising, peakOf(groups).isLowerBound, clients)
+	}
+}
+
 func TestLongerProbeReplacesShorterOne(t *testing.T) {
 	const text = "{suite: s, base: {protocol: alpha, window: {precision: 5%}}, matrix: {window.measure: [3s, 12s]}}"
 	var records []*store.Record

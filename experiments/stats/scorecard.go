@@ -218,7 +218,11 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 		smallest[i] = filterSameSize(row, slices.MinFunc(row, bySize))
 	}
 	sharedLoads, sameLoads := keepCommonKeys(smallest, (*Group).loadLevel)
-	scaled := largestCommonSize(faultFree, smallest)
+	loaded := make([][]*Group, len(rows))
+	for i, row := range faultFree {
+		loaded[i] = withoutLatencyOnlySizes(row)
+	}
+	scaled := largestCommonSize(loaded, smallest)
 	card := Card{SameLoads: sameF && sameLoads}
 	for i, row := range rows {
 		peak, none := peakOf(smallest[i]), math.NaN()
@@ -233,7 +237,7 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 		if s.latency != nil {
 			s.LatencyMS = s.latency.median
 		}
-		if most := slices.MaxFunc(faultFree[i], bySize); most.Scenario.N > s.Replicas {
+		if most := slices.MaxFunc(loaded[i], bySize); most.Scenario.N > s.Replicas {
 			s.maxReplicas = most.Scenario.N
 			s.peakAtMaxSize = peakOf(filterSameSize(faultFree[i], most))
 			s.setScalability(smallest[i], scaled[i])
@@ -245,6 +249,18 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 		card.Scores = append(card.Scores, s)
 	}
 	return card
+}
+
+// measuresGoodput is false if the group's window was chosen for its latency.
+func (g *Group) measuresGoodput() bool { return g.Scenario.Window.Metric == "" }
+
+// withoutLatencyOnlySizes drops the cluster sizes at which a row measured only the latency, unless that drops all.
+func withoutLatencyOnlySizes(row []*Group) []*Group {
+	kept := filter(row, func(g *Group) bool { return slices.ContainsFunc(filterSameSize(row, g), (*Group).measuresGoodput) })
+	if len(kept) == 0 {
+		return row
+	}
+	return kept
 }
 
 // largestCommonSize returns each row's groups at the largest size that all rows ran, so that their scalability covers

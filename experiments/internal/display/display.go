@@ -27,7 +27,7 @@ var workloadNames = map[string]string{
 
 var topologyNames = map[string]string{
 	"site-2.4ghz": "2.4 GHz Wi-Fi", "site-5ghz": "5 GHz Wi-Fi", "site-wired": "Wired replicas", "lan": "LAN",
-	"t1-site": "T1 site", "t2-metro": "T2 metro", "t3-edge-cloud": "T3 edge and cloud",
+	"t1-site": "T1 site", "t2-metro": "T2 metro", "t3-edge-cloud": "T3 edge and cloud", "ec2-mean-7": "Cloud regions",
 }
 
 // GatewaySuffix is the suffix in the name of a protocol variant whose devices are behind gateways.

@@ -94,7 +94,8 @@ func listPoints(p *figure.Panel) table {
 	for _, s := range p.Series {
 		for _, pt := range s.Points {
 			t.rows = append(t.rows, []cell{
-				{text: display.Series(s.Name)}, numberCell(pt.X, pt.XLo, pt.XHi, pt.N, nil),
+				{text: display.Series(s.Name)},
+				numberCell(pt.X, pt.XLo, pt.XHi, pt.N, nil),
 				numberCell(pt.Y, pt.YLo, pt.YHi, pt.N, marksOf(pt)),
 			})
 		}
