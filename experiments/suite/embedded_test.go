@@ -126,6 +126,34 @@ func TestBenchmarkIsDeployableAndCoversFiveSizes(t *testing.T) {
 		}
 	}
 	for _, protocol := range []string{"quorum", "chain", "rbft", "xpaxos"} {
-		require.ElementsMatch(t, []int{4, 7, 10, 16, 31}, sizes[protocol], protocol)
+		require.Equal(t, []int{4, 7, 10, 16, 31}, slices.Compact(sizes[protocol]), protocol)
+	}
+}
+
+func TestBenchmarkGivesAllWorkloadsTheSameLoads(t *testing.T) {
+	loads := map[string][]int{}
+	for _, c := range expandEmbedded(t, "marketplace", "") {
+		if s := c.Scenario; c.Run == "" && s.Protocol == "chain" {
+			loads[s.Workload.App] = append(loads[s.Workload.App], s.Clients)
+		}
+	}
+	require.Len(t, loads, 4)
+	for app, devices := range loads {
+		require.Equal(t, []int{1, 64, 256, 1024, 4096}, devices, app)
+	}
+}
+
+func TestScalabilityComparesTheProtocolsUnderEqualLoads(t *testing.T) {
+	series := map[string]bool{}
+	for _, c := range expandEmbedded(t, "scalability", "") {
+		if s := c.Scenario; s.Gateways != nil {
+			require.Contains(t, []int{1, 4096}, s.Clients, c.Label())
+			require.False(t, s.Protocol == "rbft" && s.Edge(), c.Label())
+			series[fmt.Sprint(s.Protocol, s.Topology, s.Clients, s.Gateways.Options().Portals)] = true
+		}
+	}
+	require.Len(t, series, 4*3*2*2)
+	for _, c := range expandEmbedded(t, "scalability", "quick") {
+		require.Equal(t, "pbft", c.Scenario.Protocol)
 	}
 }

@@ -73,7 +73,6 @@ claims: # a known failure is a condition under which the protocol's claim does n
       for_each: [variant], max: 1.05}
     known:
       - {where: {variant: direct-own-radios, protocol: xpaxos}, value: 1.26, reason: XPaxos has one replica fewer}
-      - {where: {variant: concentrators, protocol: xpaxos}, value: 1.10, reason: XPaxos has one replica fewer}
       - {where: {variant: own-radios, protocol: xpaxos}, value: 1.08, reason: XPaxos has one replica fewer}
   - id: rbft-robustness
     text: with a Byzantine leader, no other protocol has a higher goodput than RBFT
