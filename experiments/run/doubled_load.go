@@ -4,7 +4,6 @@ package run
 
 import (
 	"bytes"
-	"encoding/csv"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/format/safecsv"
 	"github.com/edgebft/edgebft/workloads/arrival"
 	"github.com/edgebft/edgebft/workloads/replay"
 )
@@ -127,6 +127,12 @@ func doubleTrace(t *replay.Trace, clients int) ([]byte, error) {
 		}
 	}
 	var file bytes.Buffer
-	err := csv.NewWriter(&file).WriteAll(rows)
-	return file.Bytes(), err
+	w := safecsv.NewWriter(&file)
+	for _, row := range rows {
+		if err := w.Write(row); err != nil {
+			return nil, err
+		}
+	}
+	w.Flush()
+	return file.Bytes(), w.Error()
 }
