@@ -96,8 +96,7 @@ func sizeSentences(cards []Card) []string {
 	}
 	atSmallest := func(c Card) string { return peakLeadersText(c.peaks()) }
 	atLargest := func(c Card) string {
-		list, _ := atCommonLoad(filterLargestSize(c.peaksAtMaxSize()))
-		return peakLeadersText(list)
+		return peakLeadersText(filterLargestSize(c.peaksAtMaxSize()))
 	}
 	return append([]string{
 		title + " of the smallest cluster: " + joinCardVerdicts(cards, atSmallest) + shapeCaveats(peaks),

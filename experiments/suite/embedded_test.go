@@ -139,7 +139,7 @@ func TestBenchmarkGivesAllWorkloadsTheSameLoads(t *testing.T) {
 	}
 	require.Len(t, loads, 4)
 	for app, devices := range loads {
-		require.Equal(t, []int{1, 64, 256, 1024, 4096}, devices, app)
+		require.Equal(t, []int{1, 8, 64, 256, 1024, 4096}, devices, app)
 	}
 }
 

@@ -14,7 +14,7 @@ base: # f is 1 unless a run sets n
 matrix:
   workload.app: [registrations, auctions, savs, channels]
   variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}, pbft: {}}
-  devices: [1, 64, 256, 1024, 4096] # a portal queues at most 4,096 transactions
+  devices: [1, 8, 64, 256, 1024, 4096] # a portal queues at most 4,096 transactions
 runs:
   - name: replicas
     matrix:
@@ -24,7 +24,12 @@ runs:
   - name: light
     set: {window.metric: latency_p50}
     matrix:
-      variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}, pbft: {}}
+      variant:
+        quorum: {protocol: quorum}
+        chain: {protocol: chain}
+        rbft: {protocol: rbft, window: {measure: 3m, precision: 10%, metric: latency_p50}} # 5 % takes minutes at n = 31
+        xpaxos: {protocol: xpaxos}
+        pbft: {}
       n: [4, 7, 10, 16, 31]
       devices: [1]
   - name: own-radios
@@ -64,24 +69,21 @@ runs:
   - name: large # a request takes half a minute, and a precision of 5 % over three minutes of CPU time
     set: {window: {warmup: 2m, measure: 15m, precision: 10%}}
     matrix: {variant: {rbft: {protocol: rbft}}, n: [31], devices: [256, 512]}
-  - name: large-light # the latency varies so much that a precision of 5 % needs over a CPU minute
-    set: {window: {measure: 3m, precision: 10%, metric: latency_p50}}
-    matrix: {variant: {rbft: {protocol: rbft}}, n: [31], devices: [1]}
 exclude: # for their CPU time
   - {run: tuned}
   - {run: [replicas, light], variant: pbft}
-  - {run: [replicas, light], variant: rbft, n: 31}
+  - {run: replicas, variant: rbft, n: 31}
   - {variant: pbft, workload.app: [registrations, auctions, channels]}
 figures:
-  - {kind: grid, name: overview, of: [concentrators, own-radios, goodput-replicas, latency-replicas], width: 7in, height: 4.6in,
+  - {kind: grid, name: overview, of: [concentrators, own-radios, peak-replicas, latency-replicas], width: 7in, height: 4.6in,
     names: {concentrators: Devices on 64 concentrators, own-radios: Devices with their own radios,
-      goodput-replicas: Peak goodput, latency-replicas: Latency of one device}}
+      peak-replicas: Peak goodput, latency-replicas: Latency of one device}}
   - {kind: tput-latency, name: concentrators, by: variant, where: {run: "", workload.app: savs, variant: [quorum, chain, rbft, xpaxos]}}
   - {kind: tput-latency, name: own-radios, by: variant, where: {run: own-radios}}
   - {kind: peak-n, name: peak-replicas, by: variant, where: {run: [replicas, large, largest]}}
   - {kind: metric-axis, name: goodput-replicas, x: n, y: goodput, x_scale: log2, y_scale: log, by: variant,
-    where: {run: replicas, devices: 4096}}
-  - {kind: latency-n, name: latency-replicas, by: variant, where: {run: [light, large-light]}}
+    where: {run: [replicas, large, largest], devices: 256}}
+  - {kind: latency-n, name: latency-replicas, by: variant, where: {run: light}}
   - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {run: ""}, width: 7in, height: 4.4in}
   - {kind: tput-latency, name: networks, by: variant, panel_by: topology, where: {run: networks}, width: 7in}
   - {kind: tput-latency, name: gateway, by: protocol, where: {run: gateway}}
@@ -99,34 +101,33 @@ claims:
 profiles:
   full:
     cell_limit: 3m
-    matrix.devices: [1, 8, 64, 256, 1024, 4096]
     matrix.seed: {count: 3}
     runs[0].matrix.seed: {count: 3}
     runs[1].matrix.n: [4, 7, 10, 16, 31, 64, 100]
     runs[1].matrix.seed: {count: 3}
     runs[2].matrix.seed: {count: 3}
     runs[4].matrix.seed: {count: 3}
-    runs[10]:
+    runs[9]:
       name: largest
       set: {window.precision: 10%}
       matrix:
         variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, xpaxos: {protocol: xpaxos}}
         n: [64, 100]
         devices: [256]
-    runs[11]:
+    runs[10]:
       name: edge-replicas
       set: {options.edge: true, devices: 256}
       matrix:
         variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}}
         n: [4, 16]
-    runs[12]:
+    runs[11]:
       name: edge-gateway
       set: {options.edge: true, portals: 0, n: 4, options.block: 1024, gateways: {count: 1, batch: 1024, delay: 0s}}
       matrix:
         variant: {quorum-gateway: {protocol: quorum}, chain-gateway: {protocol: chain}, rbft-gateway: {protocol: rbft},
           xpaxos-gateway: {protocol: xpaxos}}
         devices: [1, 64]
-    runs[13]:
+    runs[12]:
       name: edge-faults
       set: {options.edge: true, devices: 1000, interval: 10s, gateways.place: own, workload.kind: open,
         workload.timeout: 10s, window: {warmup: 5s, measure: 25s}}
@@ -150,12 +151,11 @@ profiles:
       - {devices: 4096, seed: [2, 3]}
       - {n: [31, 64, 100], seed: [2, 3]}
       - {run: [replicas, light], variant: pbft}
-      - {run: [replicas, light], variant: rbft, n: 31}
-      - {variant: rbft, n: [64, 100]}
+      - {run: replicas, variant: rbft, n: 31}
     tune:
       set: {checks.linearizability: false}
       settings: # these runs are not tuned
-        - {where: {run: ["", replicas, large, largest, light, large-light, own-radios, networks, gateway, faults, edge,
+        - {where: {run: ["", replicas, large, largest, light, own-radios, networks, gateway, faults, edge,
             edge-replicas, edge-gateway, edge-faults]}}
 modes:
   # All processes share this machine, so the loads are light. They cannot emulate a channel, so the links are private.

@@ -13,7 +13,7 @@ base:
   checks: {linearizability: false}
 matrix:
   n: [4, 7, 10, 13, 16, 19, 22, 25, 28, 31, 34, 37, 40, 64, 100]
-  seed: {count: 7}
+  seed: {count: 1}
 runs:
   - name: peak
     set:
@@ -24,7 +24,7 @@ runs:
     matrix:
       n: [4, 7, 10, 16, 31, 64, 100]
       workload.rate: [auto]
-      seed: {count: 7}
+      seed: {count: 1}
   - name: deployed # a portal queues at most 4,096 transactions
     set: {workload: {app: registrations, kind: closed, timeout: 1h}, checks.liveness_bound: 1h,
       portals: 1, gateways.patience: 1h,
@@ -49,9 +49,6 @@ runs:
     set: {clients: 1, client_hosts: 1, workload.request_bytes: 1KiB, window: {warmup: 100ms, measure: 1s, cooldown: 50ms}}
     matrix: {protocol: [quorum, chain, rbft, xpaxos], n: [4, 7, 16, 31]}
 exclude: # for their CPU time
-  - {run: ["", peak], seed: [2, 3, 4, 5, 6, 7]}
-  - {run: "", n: [13, 19, 22, 25, 28, 34, 37, 40, 64, 100]}
-  - {run: peak, n: [10, 31, 64, 100]}
   - {run: [deployed, alone], protocol: rbft, n: 31}
 auto: {cap: 100ms, metric: latency_p99, from: 500/s, to: 1M/s, precision: 5%}
 profiles:
@@ -82,9 +79,6 @@ profiles:
         clients: 4096, client_hosts: 64, window: {warmup: 4m, measure: 12m}}
       matrix: {topology: [site-2.4ghz], protocol: [quorum, chain, xpaxos], n: [64, 100]}
     exclude: # for their CPU time
-      - {run: ["", peak], seed: [2, 3, 4, 5, 6, 7]}
-      - {run: "", n: [13, 19, 22, 25, 28, 34, 37, 40]}
-      - {run: peak, n: [10, 31, 64, 100]}
       - {run: [deployed, alone], topology: site-2.4ghz, n: [64, 100]}
       - {run: [deployed-large, alone-large], protocol: quorum, n: 100} # its Backup serves it, in 17 GB; see the page
       - {n: [64, 100], seed: [2, 3]}
@@ -92,24 +86,56 @@ profiles:
       - {protocol: rbft, n: 31, seed: [2, 3]}
   # The other profiles have only the runs of PBFT.
   pbft:
+    matrix.seed: {count: 7}
+    runs[0].matrix.seed: {count: 7}
+    question: "What does agreement cost from 4 to 100 replicas, and where is the peak?"
     exclude: [{run: [deployed, deployed-latency, alone, alone-latency, messages]}]
+    figures:
+      - {kind: peak-n, by: protocol, where: {run: peak}, cap: 100ms, title: "Peak throughput against the number of replicas"}
+      - {kind: tput-latency, by: n, where: {run: peak}, y: latency_p50, band: latency_p99, title: "Throughput and latency as the load rises to the peak"}
+      - {kind: latency-n, by: protocol, where: {run: ""}, y: latency_p50, band: latency_p99, title: "Latency of 64 clients against the number of replicas"}
+      - {kind: messages-n, by: protocol, where: {run: ""}, title: "Messages per request against the number of replicas"}
+      - {kind: bytes-n, by: protocol, where: {run: ""}, title: "Bytes per request against the number of replicas"}
   quick:
     matrix.n: [4, 7, 16, 31]
     matrix.seed: {count: 1}
     runs[0].matrix.n: [4, 7, 16]
     runs[0].matrix.seed: {count: 1}
     auto.precision: 20%
+    question: "What does agreement cost from 4 to 100 replicas, and where is the peak?"
     exclude: [{run: [deployed, deployed-latency, alone, alone-latency, messages]}]
+    figures:
+      - {kind: peak-n, by: protocol, where: {run: peak}, cap: 100ms, title: "Peak throughput against the number of replicas"}
+      - {kind: tput-latency, by: n, where: {run: peak}, y: latency_p50, band: latency_p99, title: "Throughput and latency as the load rises to the peak"}
+      - {kind: latency-n, by: protocol, where: {run: ""}, y: latency_p50, band: latency_p99, title: "Latency of 64 clients against the number of replicas"}
+      - {kind: messages-n, by: protocol, where: {run: ""}, title: "Messages per request against the number of replicas"}
+      - {kind: bytes-n, by: protocol, where: {run: ""}, title: "Bytes per request against the number of replicas"}
   laptop:
     matrix.n: [4, 7, 10, 16, 25, 40]
     matrix.seed: {count: 3}
     runs[0].matrix.n: [4, 7, 16, 31]
     runs[0].matrix.seed: {count: 2}
     auto.precision: 20%
+    question: "What does agreement cost from 4 to 100 replicas, and where is the peak?"
     exclude: [{run: [deployed, deployed-latency, alone, alone-latency, messages]}]
+    figures:
+      - {kind: peak-n, by: protocol, where: {run: peak}, cap: 100ms, title: "Peak throughput against the number of replicas"}
+      - {kind: tput-latency, by: n, where: {run: peak}, y: latency_p50, band: latency_p99, title: "Throughput and latency as the load rises to the peak"}
+      - {kind: latency-n, by: protocol, where: {run: ""}, y: latency_p50, band: latency_p99, title: "Latency of 64 clients against the number of replicas"}
+      - {kind: messages-n, by: protocol, where: {run: ""}, title: "Messages per request against the number of replicas"}
+      - {kind: bytes-n, by: protocol, where: {run: ""}, title: "Bytes per request against the number of replicas"}
   paper:
+    matrix.seed: {count: 7}
+    runs[0].matrix.seed: {count: 7}
     base.window: {warmup: 1s, measure: 10s, cooldown: 200ms}
+    question: "What does agreement cost from 4 to 100 replicas, and where is the peak?"
     exclude: [{run: [deployed, deployed-latency, alone, alone-latency, messages]}]
+    figures:
+      - {kind: peak-n, by: protocol, where: {run: peak}, cap: 100ms, title: "Peak throughput against the number of replicas"}
+      - {kind: tput-latency, by: n, where: {run: peak}, y: latency_p50, band: latency_p99, title: "Throughput and latency as the load rises to the peak"}
+      - {kind: latency-n, by: protocol, where: {run: ""}, y: latency_p50, band: latency_p99, title: "Latency of 64 clients against the number of replicas"}
+      - {kind: messages-n, by: protocol, where: {run: ""}, title: "Messages per request against the number of replicas"}
+      - {kind: bytes-n, by: protocol, where: {run: ""}, title: "Bytes per request against the number of replicas"}
 figures:
   - {kind: metric-axis, name: deployed-goodput, y: goodput, x: n, x_scale: log2, y_scale: log, by: protocol, panel_by: topology,
     where: {run: [deployed, deployed-large]}, width: 7in, title: Saturated goodput through a portal}
