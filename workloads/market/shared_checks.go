@@ -64,8 +64,10 @@ func (x *sharedExecution) checks(dst []protocols.SigCheck, at *historyNode, op [
 		dst, _ = x.transactionChecks(dst, at, op)
 		return dst
 	}
-	dst = slices.Grow(dst, len(b.transactions))
 	for i, tx := range b.transactions {
+		if i == 1 && len(dst) > 0 { // growing an empty list would return it instead of State's nil
+			dst = slices.Grow(dst, len(b.transactions)-1)
+		}
 		if a := b.checks[i]; a != nil && a.signingContext == at.signingContext {
 			dst = append(dst, a.checks...)
 		} else {
