@@ -308,6 +308,8 @@ type Load struct {
 	Halves  [2]int64
 	Backlog [3]int64
 	Slices  Slices
+	// SliceMedians holds the median latency of the requests that arrived in each slice, or 0 if none arrived.
+	SliceMedians [len(Slices{})]Millis
 	// Dispersion is the variance-to-mean ratio of the arrivals per second, over the whole seconds of the window. It is
 	// nil if the window has no requests or is shorter than minDispersionSeconds.
 	Dispersion *Fixed
@@ -349,8 +351,8 @@ func (r *Recorder) Finish() *Load {
 		n := r.storyEventCounts[i]
 		l.StoryEvents = append(l.StoryEvents, StoryEvent{Name: name, Count: n, PerS: perSecond(n, r.windowEnd-r.windowStart)})
 	}
-	r.sliceLatencies.setMedians(&r.slices)
 	l.Halves, l.Slices, l.numResent = r.answersByHalf, r.slices, r.numResent
+	l.SliceMedians = r.sliceLatencies.medians()
 	l.MeanService, l.MinService = time.Duration(r.serviceTimes.sumMicros/max(r.serviceTimes.count, 1))*time.Microsecond, r.serviceTimes.fastest
 	l.Dispersion = r.dispersion()
 	l.Outages = r.outages.finish(r.allClasses.rows)

@@ -13,8 +13,6 @@ type Slices [6]struct {
 	Accepted Fixed
 	// The field Arrived counts the requests that arrived in the slice, and LatencyMicros is the sum of their latencies.
 	Arrived, LatencyMicros int64
-	// MedianLatency is the median latency of the requests that arrived in the slice, or 0 if none arrived.
-	MedianLatency Millis
 }
 
 // add records a request. Times are in nanoseconds, and arrival counts from the start of the window.
@@ -44,10 +42,11 @@ func (l *sliceLatencies) add(window, arrival, latency, maxLatency int64) {
 	_ = l[i].RecordValue(latency) // the caller has clamped the latency to the range
 }
 
-func (l *sliceLatencies) setMedians(s *Slices) {
+func (l *sliceLatencies) medians() (out [len(Slices{})]Millis) {
 	for i, h := range l {
 		if h != nil {
-			s[i].MedianLatency = Millis(quantiles(h, 500)[0])
+			out[i] = Millis(quantiles(h, 500)[0])
 		}
 	}
+	return out
 }

@@ -71,7 +71,7 @@ func assessSteadiness(
 // metric is noisy but has no trend.
 func isOnlyImprecise(s *scenario.Scenario, v *cycles.Variation, w scenario.Window, out *result.Outcome) bool {
 	m := metricOf(s)
-	values := m.bySlice(&out.Load.Slices)
+	values := m.bySlice(out.Load)
 	switch state, _ := out.Result.Judge(); {
 	case state != result.OK, isTooShort(w, meanLatency(out)), lacksOutcome(out.Result):
 		return false
@@ -156,7 +156,7 @@ func goodputHalfWidthPPM(v *cycles.Variation, out *result.Outcome) int64 {
 // median. It measures the spread of the slices' medians around the window's median (the method of sectioning), because
 // the mean of the slices' medians is biased if the slices hold few requests.
 func latencyHalfWidthPPM(v *cycles.Variation, out *result.Outcome) int64 {
-	medians, median := medianBySlice(&out.Load.Slices), int64(out.Result.LatencyMS.P50)
+	medians, median := medianBySlice(out.Load), int64(out.Result.LatencyMS.P50)
 	if median <= 0 || slices.Contains(medians, 0) {
 		return million
 	}

@@ -12,7 +12,7 @@ import (
 type metric struct {
 	name string
 	// bySlice returns the metric in each slice of the window, in any unit.
-	bySlice func(*result.Slices) []int64
+	bySlice func(*result.Load) []int64
 	// halfWidthPPM returns the half-width of the 95 % confidence interval, in millionths of the metric.
 	halfWidthPPM func(*cycles.Variation, *result.Outcome) int64
 	// isRate is set if the halves of the window must also agree in their counts of answers.
@@ -23,12 +23,13 @@ func metricOf(s *scenario.Scenario) metric {
 	if s.Window.Metric == "latency_p50" {
 		return metric{name: "median latency", bySlice: medianBySlice, halfWidthPPM: latencyHalfWidthPPM}
 	}
-	return metric{name: "goodput", bySlice: acceptedBySlice, halfWidthPPM: goodputHalfWidthPPM, isRate: true}
+	accepted := func(l *result.Load) []int64 { return acceptedBySlice(&l.Slices) }
+	return metric{name: "goodput", bySlice: accepted, halfWidthPPM: goodputHalfWidthPPM, isRate: true}
 }
 
 // halvesDiffer reports whether the metric differs between the halves of the window by more than the precision.
 func (m metric) halvesDiffer(out *result.Outcome, precision int64) bool {
-	return m.isRate && !out.Result.Steady.Steady || driftPPM(m.bySlice(&out.Load.Slices)) > precision
+	return m.isRate && !out.Result.Steady.Steady || driftPPM(m.bySlice(out.Load)) > precision
 }
 
 // acceptedBySlice returns the number of accepted requests in each slice, in millionths of a request.
@@ -39,9 +40,9 @@ func acceptedBySlice(s *result.Slices) (values []int64) {
 	return values
 }
 
-func medianBySlice(s *result.Slices) (values []int64) {
-	for i := range s {
-		values = append(values, int64(s[i].MedianLatency))
+func medianBySlice(l *result.Load) (values []int64) {
+	for _, median := range l.SliceMedians {
+		values = append(values, int64(median))
 	}
 	return values
 }

@@ -109,7 +109,7 @@ func (p *Plan) lengthenIfUnsteady(out *result.Outcome) (reason string, retry boo
 		return reason, false
 	}
 	if factor > 1 && !p.wasShifted && !p.variation.Cyclic() &&
-		beginsInTransient(metricOf(s).bySlice(&out.Load.Slices), int64(s.Window.Precision)) {
+		beginsInTransient(metricOf(s).bySlice(out.Load), int64(s.Window.Precision)) {
 		p.window.Warmup += w.Measure / 2
 		p.wasShifted = true // only once, because noise can resemble a transient
 		return reason, true
