@@ -27,7 +27,10 @@ func TestPortalWindowIsNamedOnlyIfNothingElseIsSaturated(t *testing.T) {
 		"long round trips":  {[]string{"topology=wan"}, true},
 		"few devices":       {[]string{"topology=wan", "clients=512"}, false},
 		"saturated channel": {[]string{"topology=site-2.4ghz", "n=7"}, false},
-		"saturated board":   {[]string{"topology=site-wired"}, false},
+		"saturated board": {[]string{
+			"topology=site-wired", "protocol=quorum", "clients=4096", "client_hosts=64",
+			"workload={app: registrations, options: {start: steady}}", "window={warmup: 4s, measure: 3s}",
+		}, false},
 	} {
 		set := []string{"clients=2048", "workload={app: market, mix: {transfer: 1}}", "window={warmup: 3s, measure: 1s}"}
 		v := simulatePortals(t, append(set, c.set...)...).Validity
