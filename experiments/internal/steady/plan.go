@@ -14,7 +14,8 @@ import (
 )
 
 // Plan is the state of the search for a steady window. A running attempt may call Continue after each window, and must
-// then call EndLoad. Its outcome is judged like that of any attempt, so a wrong preview only costs a restart.
+// then call EndLoad. Its outcome must pass the same steadiness checks as any other, so a wrong preview only costs a
+// restart.
 type Plan struct {
 	catalog   *scenario.Catalog
 	scenario  *scenario.Scenario
