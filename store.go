@@ -45,7 +45,8 @@ func (s *Store) Caller() string { return s.tx.Caller() }
 // apply executes an operation and returns its result. Clients can send any bytes, so report an invalid operation in the
 // result. apply must depend only on s and op, and change nothing but s: operations are replayed and rolled back, and
 // several stores may run concurrently. If apply panics, its changes are discarded and the result is an error text. A
-// result above 1 MiB is also replaced by an error text, but the changes stay.
+// result above 1 MiB is also replaced by an error text, but the changes stay. An operation that would grow the state
+// beyond the cluster's budget is treated like a panic, with its own error text; see docs/operations/memory.md.
 //
 // query answers a read on a follower, where Put and Delete panic. If query is nil, the bytes of a read are taken as a
 // key, and the answer is that key's value.

@@ -56,7 +56,7 @@ func (o dataOwner) check(in *dataOwner, dir string) error {
 		if [8]byte(in.genesis[:]) == [8]byte(o.genesis[:]) {
 			shown = len(o.genesis)
 		}
-		return wrong("the ledger with genesis", "The ledger's initial state has changed (the genesis file, the key initial_version, workload_rules, workload_signatures or batch_digest, or the scenario's options.edge, its application, the application's options or the number of clients): revert the change on all replicas; a new ledger needs a new cluster",
+		return wrong("the ledger with genesis", "The ledger's initial state has changed (the genesis file, the key initial_version, initial_state_budget, workload_rules, workload_signatures or batch_digest, or the scenario's options.edge, its application, the application's options or the number of clients): revert the change on all replicas; a new ledger needs a new cluster",
 			hex.EncodeToString(in.genesis[:shown]), hex.EncodeToString(o.genesis[:shown]))
 	}
 	return nil

@@ -22,4 +22,6 @@ func TestBackupFailsOnceACorrectReplicaOffersAnOversizedState(t *testing.T) {
 	offer.Peer = 0
 	observe(0, 0, &offer)
 	require.ErrorContains(t, failure, "the state has 2049 MiB, but transfers and backups are limited to 2048 MiB")
+	require.ErrorContains(t, failure, "edgebft portal param state_budget")
+	require.ErrorContains(t, failure, "edgebft cluster upgrade --set state_budget=")
 }

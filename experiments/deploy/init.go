@@ -89,6 +89,17 @@ func (o *InitOptions) gatewayCount() int {
 	return o.Scenario.Gateways.Options().Count
 }
 
+// stateBudget returns the initial budget of a store in a cluster with the given version.
+func (o *InitOptions) stateBudget(version int) (int64, error) {
+	switch {
+	case o.temporary: // a measured run has no budget, like its simulation
+		return 0, nil
+	case o.Restored != nil:
+		return cluster.InheritedStoreBudget(o.Restored.stateBudget, version), nil
+	}
+	return cluster.DefaultStoreBudget(o.Scenario, version)
+}
+
 // Init creates a cluster's files in a directory, which must not already contain a cluster.
 func Init(dir string, o InitOptions) error {
 	if err := checkNoCluster(dir); err != nil {
@@ -153,6 +164,9 @@ func Init(dir string, o InitOptions) error {
 		if o.Restored != nil {
 			c.WorkloadRules = o.Restored.workloadRules
 		}
+	}
+	if c.InitialStateBudget, err = o.stateBudget(version); err != nil {
+		return err
 	}
 	c.ID, c.Origin = int64(binary.BigEndian.Uint64(id[:])>>2|1), o.Now.UnixNano()
 	for i, at := range places[:o.Scenario.N] {

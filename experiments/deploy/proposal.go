@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/nettcp/wal"
@@ -242,6 +243,10 @@ func (p *Proposal) Changes() (lines []string) {
 			addLine("account %d gets the fees of replica %d", s.Value, id)
 		case s.Name == epoch.AppSetting(node.RulesSetting):
 			addLine("the ledger uses version %d of the rules", s.Value)
+		case s == epoch.Setting{Name: epoch.AppSetting(cluster.StoreBudgetSetting)}:
+			addLine("the state has no budget")
+		case s.Name == epoch.AppSetting(cluster.StoreBudgetSetting):
+			addLine("the state has a budget of %d bytes", s.Value)
 		default:
 			addLine("option %q is %d", s.Name, s.Value)
 		}

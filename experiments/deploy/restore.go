@@ -35,6 +35,8 @@ type Restored struct {
 	replacedFounders []int
 	// workloadRules is node.Cluster.WorkloadRules of the old cluster.
 	workloadRules int
+	// stateBudget is the budget of the old cluster's store in its last epoch.
+	stateBudget int64
 	// clients holds the old cluster's client identities (the directories clients-N), which keep their client ids.
 	clients []node.Grant
 }
@@ -195,6 +197,7 @@ func (c *Cluster) initSuccessor(dir string, catalog *scenario.Catalog, last *epo
 	}
 	r := &Restored{Restored: node.Restored{File: node.StateFile, Cluster: c.ID, Applied: int64(x.Executed()), State: node.Key(digest), Chains: chains}, Origin: c.Origin}
 	r.clients = cluster.GrantsAt(c.Cluster, last)
+	r.stateBudget = cluster.StoreBudget(c.Cluster, last)
 	if err := r.inheritAdminsAndAccounts(c, last); err != nil {
 		return err
 	}

@@ -167,6 +167,9 @@ func changeProtocolOptions(ctx context.Context, w IO, c *deploy.Cluster, o *Memb
 		if s.Name == scenario.BlockOption && c.Genesis() != nil {
 			warnOfLongMarketplaceBlocks(w, o.Dir, int(s.Value))
 		}
+		if warning := cluster.StoreBudgetWarning(s); warning != "" {
+			fmt.Fprintln(w.Err, "warning:", warning)
+		}
 	}
 	if o.DryRun {
 		return w.printDryRun("set %s", options)

@@ -76,7 +76,8 @@ catch up. With --user, it first upgrades the remote replicas and portals.
 The members then agree on the highest version that all of them support. Until that step, you can roll back to the
 old binary. A marketplace's administrators must approve the step (edgebft cluster admin approve).
 
-With --set, the command only changes options of the protocol, in one reconfiguration and without a restart.`,
+With --set, the command only changes options of the protocol or the budget of a store, in one reconfiguration
+and without a restart.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := parseDirArg(&o, args); err != nil {
 				return err
@@ -86,7 +87,8 @@ With --set, the command only changes options of the protocol, in one reconfigura
 	}
 	cmd.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up")
 	cmd.Flags().IntVar(&o.Rules, "rules", 0, "raise the rules of the marketplace or your application to this version; irreversible")
-	cmd.Flags().StringArrayVar(&o.Set, "set", nil, "change options.block=N, options.edge=true|false or options.forwarder_from=N; repeatable")
+	cmd.Flags().StringArrayVar(&o.Set, "set", nil,
+		"change options.block=N, options.edge=true|false, options.forwarder_from=N or state_budget=SIZE; repeatable")
 	addDeployFlags(cmd.Flags(), &o.SSH)
 	addDryRunFlag(cmd.Flags(), &o.DryRun)
 	return cmd

@@ -96,11 +96,12 @@ func AgentsOf(x *System, id protocols.NodeID, seed [32]byte) ([]workloads.Agent,
 	return beside, nil
 }
 
-// Prepare configures app for the epoch of r. A custom application gets its rules version and the administrators who
-// approve device changes. A marketplace gets its validators.
+// Prepare configures app for the epoch of r. A custom application gets its rules version, its budget and the
+// administrators who approve device changes. A marketplace gets its validators.
 func Prepare(x *System, app protocols.Application, r *epoch.Record) {
 	x.cluster.setApplicationRules(app, r)
 	x.cluster.setDeviceAuthority(app, r)
+	x.cluster.setStoreBudget(app, r)
 	if ledger, ok := app.(interface{ SetCommittee(*market.Committee) }); ok {
 		ledger.SetCommittee(x.Committee(r))
 	}

@@ -61,6 +61,9 @@ type Cluster struct {
 	// InitialVersion is the cluster version of the first epoch. Version 1 is stored as 0, which omits initial_version
 	// from the file, because releases up to 0.4 reject that YAML key.
 	InitialVersion int `key:"initial_version" min:"0" max:"7" doc:"cluster version of the first epoch; 1 if omitted; it cannot change"`
+	// InitialStateBudget is the budget of a store until a reconfiguration sets another. It is 0 in clusters created by
+	// release 0.5 or earlier.
+	InitialStateBudget int64 `key:"initial_state_budget" min:"0" doc:"budget of a store in the first epoch, in bytes; none if omitted; it cannot change"`
 	// TopologyFile names the file that describes the topology to emulate on the links between the processes.
 	TopologyFile string    `key:"topology" doc:"topology file for link shaping, in the same directory; if omitted, links are not shaped"`
 	Replicas     []Replica `key:"replicas" doc:"the replicas, in order"`

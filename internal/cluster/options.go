@@ -57,8 +57,8 @@ func BlockSettings(c *Cluster, length int) (settings []epoch.Setting) {
 	return settings
 }
 
-// OptionSettings converts overrides of the form options.NAME=VALUE into settings for the next epoch of a running
-// cluster. It omits options that already have the requested value.
+// OptionSettings converts overrides of the form options.NAME=VALUE or state_budget=SIZE into settings for the next
+// epoch of a running cluster. It omits options that already have the requested value.
 func OptionSettings(c *Cluster, overrides []string) (settings []epoch.Setting, err error) {
 	seen := make(map[string]bool)
 	for _, override := range overrides {
@@ -82,8 +82,11 @@ func OptionSettings(c *Cluster, overrides []string) (settings []epoch.Setting, e
 func (c *Cluster) optionSettings(key, value string) ([]epoch.Setting, error) {
 	options := OptionsAt(c, c.Record())
 	switch {
+	case key == StoreBudgetSetting:
+		return c.storeBudgetSettings(value)
 	case key != blockKey && key != scenario.EdgeKey && key != forwarderKey:
-		return nil, fmt.Errorf("only %s, %s and %s can change in a running cluster", blockKey, scenario.EdgeKey, forwarderKey)
+		return nil, fmt.Errorf("only %s, %s and %s can change in a running cluster, and a store's %s",
+			blockKey, scenario.EdgeKey, forwarderKey, StoreBudgetSetting)
 	case !options.Has(strings.TrimPrefix(key, "options.")):
 		return nil, fmt.Errorf("%s does not have this option", c.scenario.Protocol)
 	case key == forwarderKey:

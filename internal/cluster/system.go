@@ -169,6 +169,9 @@ func StorageGenesis(x *System) protocols.Digest {
 	if c.Resolved().Edge() { // the option "edge" changes batch digests, too
 		genesis = sha256.Sum256(append([]byte("edgebft/option edge"), genesis[:]...))
 	}
+	if c.InitialStateBudget > 0 { // replicas with different budgets would diverge once the store is full
+		genesis = sha256.Sum256(fmt.Appendf(genesis[:], "edgebft/state budget/%d", c.InitialStateBudget))
+	}
 	// Include the initial version, because replicas that disagree on it could diverge. Change only the last byte,
 	// because operators compare the digest's prefix with the hash of the genesis file.
 	if c.InitialVersion > 1 {

@@ -87,6 +87,9 @@ const (
 	// has used it.
 	SequenceUsed
 	SequenceGap
+	// OverBudget means that the enrolments of a Change would exceed the state's budget. Only the revocations of that
+	// Change have taken effect.
+	OverBudget
 )
 
 // ReplyHeader is the size of a Reply without its Result.

@@ -77,7 +77,8 @@ func (g generator) Next(int, protocols.Time) (class uint8, op []byte, ok bool) {
 
 // Result implements load.Generator.
 func (generator) Result(_ int, _ protocols.Time, _, result []byte) protocols.Outcome {
-	if string(result) == panicResult || string(result) == oversizedResult || string(result) == LimitResult {
+	switch string(result) {
+	case panicResult, oversizedResult, LimitResult, BudgetResult:
 		return protocols.Rejected
 	}
 	return protocols.Done

@@ -13,6 +13,9 @@ import (
 // LimitResult replaces the result of an operation that exceeded a limit of the store. It must never change.
 const LimitResult = "edgebft: a key exceeds 1024 bytes or a value exceeds 1048576 bytes; the operation had no effect"
 
+// BudgetResult replaces the result of an operation that would grow the store beyond its budget. It must never change.
+const BudgetResult = "edgebft: the state would exceed its budget; the operation had no effect"
+
 // IsReserved reports whether an operation belongs to the replicas and must not reach user code.
 func IsReserved(op []byte) bool { return bytes.HasPrefix(op, []byte(reservedPrefix)) }
 

@@ -23,17 +23,20 @@ func App(name string, apply, query Func, generate func(*rand.Rand) []byte) workl
 	})
 }
 
-// application implements protocols.Application, protocols.Auditor and keyproof.Prover.
+// application implements protocols.Application, protocols.Auditor, keyproof.Prover and usage.Reporter.
 type application struct {
 	apply, query Func
 	onError      func(error) // called for each bug found in the functions apply and query
 	rulesVersion int
 	authority    *device.Authority // nil before device.ClusterVersion
+	budgetBytes  uint64            // 0 if the state has no budget
 
 	index       *index // the application's key-value pairs
 	deviceIndex *index
 	tree        *merkle.Tree
 	undo        undo.Log[replacedCells]
+
+	reservedResultBytes int64 // see countReservedResultBytes
 
 	// panickedParts lists the parts of the last operation that panicked. partsToSkip lists the parts to skip in the
 	// next operation. A part is one operation within a batch.
@@ -89,8 +92,7 @@ func (a *application) Rollback(v uint64) error {
 	err := a.undo.Rollback(v, func(replaced replacedCells) {
 		revert(a.index, replaced.applicationCells)
 		a.updateTree(keyproof.Table, a.index, replaced.applicationCells)
-		revert(a.deviceIndex, replaced.deviceCells)
-		a.updateTree(keyproof.DeviceTable, a.deviceIndex, replaced.deviceCells)
+		a.revertDeviceTable(replaced.deviceCells)
 	})
 	a.recentOps.truncate(a.Version())
 	return err

@@ -4,6 +4,7 @@ package store
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/edgebft/edgebft/internal/app/device"
 	"github.com/edgebft/edgebft/internal/app/keyproof"
@@ -65,8 +66,8 @@ func (a *application) precheckRequest(r *device.Request) (s device.Session, refu
 // executeRequest executes a device's signed request, and returns the encoded device.Reply. If the reply has more bytes
 // than the parameter "space" allows, executeRequest returns nil and changes nothing.
 //
-// An operation that panics still consumes its sequence number. Otherwise a replayed copy could succeed after the device
-// was told that the request had no effect.
+// An operation that panics or exceeds the budget still consumes its sequence number. Otherwise a replayed copy could
+// succeed after the device was told that the request had no effect.
 func (e *execution) executeRequest(op []byte, space int) []byte {
 	r := device.DecodeRequest(op)
 	s, refusal := e.precheckRequest(r)
@@ -91,6 +92,8 @@ func (e *execution) executeRequest(op []byte, space int) []byte {
 	return device.Reply{Status: device.Executed, Sequence: s.Sequence, Result: result}.Encode()
 }
 
+// executeChange executes a change of the set of devices. If the enrolments exceed the budget, none takes effect.
+// Revocations ignore the budget, because a stolen key must not stay valid for lack of room.
 func (e *execution) executeChange(c *device.Change) device.Status {
 	if c == nil {
 		return device.Malformed
@@ -98,14 +101,28 @@ func (e *execution) executeChange(c *device.Change) device.Status {
 	if !e.authority.Approves(c, e.verify) {
 		return device.BadSignature
 	}
+	usedBefore := e.usedBytes()
+	hasEnrolled := e.applyEntries(c.Entries)
+	if !hasEnrolled || !e.grewBeyondBudget(usedBefore) {
+		return device.Executed
+	}
+	e.revertDeviceTable(e.previousCells.deviceCells) // a change is never part of a batch, so all cells are its own
+	e.previousCells.deviceCells = nil
+	e.applyEntries(slices.DeleteFunc(c.Entries, func(entry device.Entry) bool { return entry.Name != "" }))
+	return device.OverBudget
+}
+
+// applyEntries enrols and revokes keys, and reports whether it has enrolled any key.
+func (e *execution) applyEntries(entries []device.Entry) (hasEnrolled bool) {
 	var effective []byte
-	for _, entry := range c.Entries {
+	for _, entry := range entries {
 		s, known := e.session(entry.Key)
 		switch {
 		case entry.Name == "" && !s.Revoked: // an unknown key is revoked too, because its enrolment may be ordered later
 			s.Revoked = true
 		case !known:
 			s.Name = entry.Name
+			hasEnrolled = true
 		default:
 			continue
 		}
@@ -116,14 +133,29 @@ func (e *execution) executeChange(c *device.Change) device.Status {
 		e.putDeviceRecord(binary.BigEndian.AppendUint64(nil, n), effective)
 		e.putDeviceRecord([]byte(changeCountKey), binary.BigEndian.AppendUint64(nil, n+1))
 	}
-	return device.Executed
+	return hasEnrolled
 }
 
 // putDeviceRecord writes to the table of devices.
 func (e *execution) putDeviceRecord(key, value []byte) {
 	c := cell{string(key), string(value), true}
-	e.previousCells.deviceCells = append(e.previousCells.deviceCells, e.deviceIndex.set(c))
+	e.previousCells.deviceCells = append(e.previousCells.deviceCells, e.setDeviceCell(c))
 	e.setLeaf(keyproof.DeviceTable, c)
+}
+
+// setDeviceCell writes to the index of devices, and returns the key's previous cell.
+func (a *application) setDeviceCell(c cell) cell {
+	previous := a.deviceIndex.set(c)
+	a.reservedResultBytes += reservedResultBytes(c) - reservedResultBytes(previous)
+	return previous
+}
+
+// revertDeviceTable undoes writes to the table of devices; see revert.
+func (a *application) revertDeviceTable(replaced []cell) {
+	for _, c := range slices.Backward(replaced) {
+		a.setDeviceCell(c)
+	}
+	a.updateTree(keyproof.DeviceTable, a.deviceIndex, replaced)
 }
 
 func (a *application) changeCount() uint64 {

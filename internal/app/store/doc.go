@@ -13,4 +13,7 @@
 // An operation writes to the index through a [Tx]. The writes reach the tree once the operation has succeeded. Apply,
 // Rollback and Root cost O(log n) per written key; only Snapshot and Restore visit all n keys. A batch (see package
 // opbatch) counts as one version, and each of its operations has its own Tx.
+//
+// A cluster may give the store a budget. An operation that leaves the state both larger than before and above the
+// budget is rolled back. The counted size estimates the memory, and depends only on the contents of the two indexes.
 package store

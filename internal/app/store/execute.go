@@ -73,16 +73,21 @@ func (e *execution) executeBatch(ops [][]byte) []byte {
 }
 
 // callApply runs the user's apply function. If the result has more bytes than the parameter "space" allows, callApply
-// returns nil and changes nothing.
+// returns nil and changes nothing. An operation that grows the state beyond the budget changes nothing either.
 func (e *execution) callApply(caller string, op []byte, space int) []byte {
 	if slices.Contains(e.partsToSkip, e.partIndex) {
 		return resultIfFits(space, []byte(divergence.PanicResult))
 	}
+	usedBefore := e.usedBytes()
 	tx := Tx{index: e.index, activeRulesVersion: e.rulesVersion, caller: caller}
 	result, err := tx.run(e.apply, "apply", op)
 	if err != nil {
 		e.panickedParts = append(e.panickedParts, e.partIndex)
 		e.reportBug(err)
+	}
+	if e.grewBeyondBudget(usedBefore) { // not recorded for the self-test, which knows no budget
+		revert(e.index, tx.previousCells)
+		return resultIfFits(space, []byte(statemachine.BudgetResult))
 	}
 	if len(result) > space {
 		revert(e.index, tx.previousCells)

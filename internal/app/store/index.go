@@ -26,7 +26,9 @@ type index struct {
 	// pages maps the lower bound of each page's keys to the page. A page holds all records up to the next page's bound,
 	// and is never empty.
 	pages btree.Map[string, string]
-	size  int64 // total size of all pages, in bytes
+	// size is the total size of all pages, in bytes.
+	size     int64
+	keyCount int64
 }
 
 func appendRecord[K, V string | []byte](b []byte, key K, value V) []byte {
@@ -78,9 +80,12 @@ func (x *index) set(c cell) cell {
 	record := buffer[:0]
 	if c.present {
 		record = appendRecord(record, c.key, c.value)
+		x.size += int64(len(record))
+		x.keyCount++
 	}
-	if x.size += int64(len(record)); p.present {
+	if p.present {
 		x.size -= int64(recordHeaderSize + len(p.key) + len(p.value))
+		x.keyCount--
 	}
 	if c.present || p.present {
 		x.setPage(p.pageLowerBound, p.recordsBefore+string(record)+p.recordsAfter)
@@ -121,7 +126,7 @@ func (x *index) ascend(start string, yield func(key, value string) bool) {
 	})
 }
 
-func (x *index) clone() *index { return &index{*x.pages.Copy(), x.size} }
+func (x *index) clone() *index { return &index{*x.pages.Copy(), x.size, x.keyCount} }
 
 // indexBuilder fills an index with ascending keys, and copies each page only once.
 type indexBuilder struct {
@@ -134,6 +139,7 @@ func (b *indexBuilder) add(key, value []byte) {
 		b.flush()
 	}
 	b.page = appendRecord(b.page, key, value)
+	b.index.keyCount++
 }
 
 func (b *indexBuilder) flush() {

@@ -80,6 +80,7 @@ func (a *application) Restore(r io.Reader) error {
 		return fmt.Errorf("reading the store's snapshot: %w", err)
 	}
 	a.index, a.deviceIndex, a.tree, a.recentOps = pairs.finish(), devices.finish(), tree, recentOperations{}
+	a.reservedResultBytes = countReservedResultBytes(a.deviceIndex)
 	a.undo.Reset(binary.BigEndian.Uint64(header[len(magic):]))
 	return nil
 }

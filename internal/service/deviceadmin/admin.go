@@ -130,7 +130,12 @@ func (a *Admin) Submit(ctx context.Context, entries []device.Entry) error {
 		if err != nil {
 			return err
 		}
-		if device.DecodeReply(result).Status != device.Executed {
+		switch device.DecodeReply(result).Status {
+		case device.Executed:
+		case device.OverBudget:
+			return fmt.Errorf("the enrolment would exceed the state's budget; delete data, or raise the budget with "+
+				"edgebft cluster upgrade %s --set state_budget=SIZE, and rerun this command", a.dir)
+		default:
 			return errors.New("the replicas rejected the approvals, so the administrators have changed; rerun the command")
 		}
 	}
