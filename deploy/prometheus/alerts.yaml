@@ -93,9 +93,27 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: the disk of replica {{ $labels.replica }} has {{ $value | humanizePercentage }} left"
 
-  # docs/operations/memory.md explains both limits.
+  # docs/operations/memory.md explains the budget and both limits.
   - name: edgebft-capacity
     rules:
+      # History does not count, because a healthy marketplace keeps its budget almost full of history.
+      - alert: EdgebftStateBudget
+        expr: |
+          max by (job) ((edgebft_state_used_bytes - edgebft_state_history_bytes) / edgebft_state_budget_bytes)
+          > 0.8 <= 0.95
+        labels: {severity: warning}
+        annotations: &budget
+          summary: "{{ $labels.job }}: data that is not pruned fills {{ $value | humanizePercentage }} of the state's budget"
+          remedy: &set-budget >-
+            Set the budget with "edgebft portal param state_budget BYTES" for a marketplace,
+            or "edgebft cluster upgrade DIR --set state_budget=SIZE" for a store.
+      - alert: EdgebftStateBudget
+        expr: |
+          max by (job) ((edgebft_state_used_bytes - edgebft_state_history_bytes) / edgebft_state_budget_bytes)
+          > 0.95
+        labels: {severity: critical}
+        annotations: *budget
+
       # A state transfer holds two states, and the garbage collector needs room beyond them.
       - alert: EdgebftMemory
         expr: |
@@ -108,6 +126,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} needs {{ $value | humanizePercentage }} of its memory limit, and twice that in a state transfer"
+          remedy: *set-budget
 
       - alert: EdgebftStateSize
         expr: |
@@ -118,6 +137,7 @@ groups:
         labels: {severity: warning}
         annotations: &size
           summary: "{{ $labels.job }}: the state has {{ $value | humanizePercentage }} of the size that can be transferred or backed up"
+          remedy: *set-budget
       - alert: EdgebftStateSize
         expr: |
           max by (job) (

@@ -294,11 +294,19 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
-            exp_annotations: {summary: 'a needs 40% of its memory limit, and twice that in a state transfer'}
+            exp_annotations:
+              summary: 'a needs 40% of its memory limit, and twice that in a state transfer'
+              remedy: &set-budget >-
+                Set the budget with "edgebft portal param state_budget BYTES" for a marketplace,
+                or "edgebft cluster upgrade DIR --set state_budget=SIZE" for a store.
           - exp_labels: {severity: warning, instance: b}
-            exp_annotations: {summary: 'b needs 40% of its memory limit, and twice that in a state transfer'}
+            exp_annotations:
+              summary: 'b needs 40% of its memory limit, and twice that in a state transfer'
+              remedy: *set-budget
           - exp_labels: {severity: warning, instance: c}
-            exp_annotations: {summary: 'c needs 40% of its memory limit, and twice that in a state transfer'}
+            exp_annotations:
+              summary: 'c needs 40% of its memory limit, and twice that in a state transfer'
+              remedy: *set-budget
 
   - name: the state approaches the transfer limit
     interval: 1m
@@ -313,16 +321,52 @@ tests:
         eval_time: 6m
         exp_alerts:
           - exp_labels: {severity: warning, job: edgebft}
-            exp_annotations: {summary: 'edgebft: the state has 60% of the size that can be transferred or backed up'}
+            exp_annotations:
+              summary: 'edgebft: the state has 60% of the size that can be transferred or backed up'
+              remedy: *set-budget
           - exp_labels: {severity: warning, job: followers}
-            exp_annotations: {summary: 'followers: the state has 60% of the size that can be transferred or backed up'}
+            exp_annotations:
+              summary: 'followers: the state has 60% of the size that can be transferred or backed up'
+              remedy: *set-budget
       - alertname: EdgebftStateSize
         eval_time: 9m
         exp_alerts:
           - exp_labels: {severity: critical, job: edgebft}
-            exp_annotations: {summary: 'edgebft: the state has 90% of the size that can be transferred or backed up'}
+            exp_annotations:
+              summary: 'edgebft: the state has 90% of the size that can be transferred or backed up'
+              remedy: *set-budget
           - exp_labels: {severity: critical, job: followers}
-            exp_annotations: {summary: 'followers: the state has 90% of the size that can be transferred or backed up'}
+            exp_annotations:
+              summary: 'followers: the state has 90% of the size that can be transferred or backed up'
+              remedy: *set-budget
+
+  - name: a store fills its budget, and a marketplace keeps history
+    interval: 1m
+    input_series:
+      - {series: 'edgebft_state_used_bytes{job="edgebft-store"}', values: '80 85 96'}
+      - {series: 'edgebft_state_history_bytes{job="edgebft-store"}', values: '0x2'}
+      - {series: 'edgebft_state_budget_bytes{job="edgebft-store"}', values: '100x2'}
+      - {series: 'edgebft_state_used_bytes{job="edgebft-market"}', values: '99x2'}
+      - {series: 'edgebft_state_history_bytes{job="edgebft-market"}', values: '70x2'}
+      - {series: 'edgebft_state_budget_bytes{job="edgebft-market"}', values: '100x2'}
+      - {series: 'edgebft_state_used_bytes{job="edgebft-no-budget"}', values: '500x2'}
+      - {series: 'edgebft_state_history_bytes{job="edgebft-no-budget"}', values: '0x2'}
+    alert_rule_test:
+      - {alertname: EdgebftStateBudget, eval_time: 0m}
+      - alertname: EdgebftStateBudget
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: edgebft-store}
+            exp_annotations:
+              summary: "edgebft-store: data that is not pruned fills 85% of the state's budget"
+              remedy: *set-budget
+      - alertname: EdgebftStateBudget
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: edgebft-store}
+            exp_annotations:
+              summary: "edgebft-store: data that is not pruned fills 96% of the state's budget"
+              remedy: *set-budget
 
   - name: a site loses its uplink, and its backlog grows
     interval: 1m

@@ -14,6 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
 )
 
@@ -47,6 +48,11 @@ func reportStatus(ctx context.Context, w IO, o ClusterOptions, justStarted bool)
 	if problem := describeStoppedClock(list, h); problem != "" && !justStarted {
 		defer fmt.Fprintln(w.Err, "warning:", problem)
 	}
+	stateUsage := latestStateUsage(list)
+	if stateUsage != nil && stateUsage.Warning() != "" {
+		defer fmt.Fprintf(w.Err, "warning: %s; to raise the budget, run: %s\n", stateUsage.Warning(),
+			cluster.BudgetCommand(c.Cluster))
+	}
 	var verdict error
 	diverged := slices.IndexFunc(list, func(st deploy.Status) bool { return st.Said.DivergedAt > 0 })
 	if o.Check && diverged >= 0 {
@@ -67,6 +73,9 @@ func reportStatus(ctx context.Context, w IO, o ClusterOptions, justStarted bool)
 	}
 	if slices.ContainsFunc(list, func(st deploy.Status) bool { return st.Said.Edge }) {
 		fmt.Fprintln(w.Out, "the replicas run with options.edge")
+	}
+	if stateUsage != nil {
+		fmt.Fprint(w.Out, stateUsage.Describe())
 	}
 	r := c.Record()
 	fmt.Fprintf(w.Out, "epoch %d, cluster version %d%s: %s\n", r.Epoch, r.Version, describeReleases(list), h)

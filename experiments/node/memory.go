@@ -6,6 +6,7 @@ import (
 	"os"
 	"runtime/debug"
 
+	"github.com/edgebft/edgebft/internal/app/usageview"
 	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/internal/system/memory"
 )
@@ -37,4 +38,25 @@ func (x metricsWriter) writeMemoryLimits(prefix string, stateBytes int64) {
 	gauge("memory_limit_bytes", "memory that the cgroup and the machine leave to the process; Linux only", usable)
 	gauge("state_bytes", "approximate size of the state as a snapshot; absent until measured", stateBytes)
 	gauge("state_limit_bytes", "size of the largest snapshot that can be transferred", budget.MaxStateBytes)
+}
+
+// writeStateUsage writes the state's budget and its use. s is nil if the application does not count its state.
+func (x metricsWriter) writeStateUsage(s *usageview.Status) {
+	counted := s != nil
+	if !counted {
+		s = new(usageview.Status)
+	}
+	gauge := func(name, help string, value uint64, present bool) {
+		x.writeFamily(name, "gauge", help)
+		if present {
+			x.writeUint(name, value)
+		}
+	}
+	gauge("state_budget_bytes", "budget of the state; absent if it has none", s.BudgetBytes, s.BudgetBytes > 0)
+	gauge("state_used_bytes", "size of the state as the budget counts it; only for a marketplace or a store",
+		s.UsedBytes, counted)
+	gauge("state_history_bytes", "part of the used bytes that the application prunes when it needs room",
+		s.HistoryBytes, counted)
+	gauge("state_history_reach_seconds", "age of the oldest retained history of the account that has the most",
+		s.HistoryReachMS/1000, counted)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/version"
 	"github.com/edgebft/edgebft/internal/app/clockview"
+	"github.com/edgebft/edgebft/internal/app/usageview"
 	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
@@ -50,6 +51,7 @@ type metrics struct {
 	divergence          divergenceAlarm
 	replayTarget        atomic.Uint64 // see State.ReplayTarget
 	stateBytes          atomic.Int64  // see protocols.Config.OnStateSize
+	stateUsage          usageview.View
 	panics              recentPanics
 	startedAt           time.Time
 	lastExecutedAt      atomic.Int64 // in ns since startedAt; 0 before the first request
@@ -183,6 +185,8 @@ type State struct {
 	EdgeChanged bool `json:"edge_changed,omitempty"`
 	// LedgerTime is set for a marketplace with a genesis file.
 	LedgerTime *clockview.Status `json:"ledger_time,omitempty"`
+	// StateUsage is set for a marketplace and for an application over the store.
+	StateUsage *usageview.Status `json:"state_usage,omitempty"`
 }
 
 // serveStatus serves State.
@@ -198,6 +202,7 @@ func (m *metrics) serveStatus(w http.ResponseWriter, _ *http.Request) {
 		at.edgeEnabled != m.static.edgeInScenario
 	st.DivergedAt, st.MaxRules = m.divergence.divergedAt.Load(), m.static.maxRulesVersion
 	st.LedgerTime = m.clockStatus()
+	st.StateUsage = m.stateUsage.Status()
 	m.panics.copyToStatus(&st)
 	if target := m.replayTarget.Load(); st.Height < target {
 		st.ReplayTarget = target
@@ -230,6 +235,7 @@ func (m *metrics) serve(w http.ResponseWriter, _ *http.Request) {
 		x.writeUint("events_total", m.eventCounts[k].Load(), "kind", k.String())
 	}
 	x.writeMemoryLimits("", m.stateBytes.Load())
+	x.writeStateUsage(m.stateUsage.Status())
 	m.writeStorage(x)
 	if m.recorder.stats != nil {
 		s := m.recorder.stats()

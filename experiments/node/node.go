@@ -209,6 +209,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 			m.clock = a.View
 		}
 	}
+	m.stateUsage.Attach(replicaConfig)
 	if err := h.AddReplica(nettcp.ReplicaSpec{
 		New: func() []protocols.Node { return x.Entry.NewReplica(replicaConfig) }, Adversary: adversaries.Of(id, x.Config(id, s)),
 	}); err != nil {
