@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/consensus/edge"
+	"github.com/edgebft/edgebft/internal/consensus/pacing"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -25,6 +26,7 @@ func Options() []protocols.Option {
 		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 1 << 20, Doc: "requests between durable snapshots, per 16 MiB of a larger state"},
 		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "persist executed requests before replying; if false, a restarted replica is treated as having lost its disk"},
 		edge.Option("packed batches, shorter replies, fewer checkpoints, and several batches in flight from a gateway"),
+		pacing.Option(),
 	}, smr.NotaryOptions()...)
 }
 

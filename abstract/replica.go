@@ -7,6 +7,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
+	"github.com/edgebft/edgebft/internal/consensus/pacing"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -87,7 +88,7 @@ func newReplica(c *protocols.Config, kinds []Kind) *Replica {
 			delta:              o.Duration("delta"),
 			resendInterval:     o.Duration("resend"),
 			maxClientTimeout:   o.Duration("client_timeout_max"),
-			snapshotInterval:   uint64(o.Int("snapshot_every")),
+			snapshotInterval:   pacing.SnapshotEvery(o),
 			logEnabled:         o.Bool("log"),
 			edge:               edge.On(o),
 		},

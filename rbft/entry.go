@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/consensus/edge"
+	"github.com/edgebft/edgebft/internal/consensus/pacing"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -83,6 +84,7 @@ func Options() []protocols.Option {
 		},
 		edge.Option("nodes announce requests and fetch only missing bodies, a request carries one MAC, and " +
 			"batch_max is multiplied and pipeline divided by f, at most by 4"),
+		pacing.Option(),
 	}...)
 }
 

@@ -3,6 +3,7 @@
 package rbft
 
 import (
+	"github.com/edgebft/edgebft/internal/consensus/pacing"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -33,7 +34,7 @@ func newExecution(c *protocols.Config) *execution {
 		masterProxy: r,
 		Replica: smr.NewReplica(c, r, smr.ReplicaOptions{
 			Window: clientWindow, TransferTimeout: 2 * oc.Resend,
-			SnapshotEvery: uint64(c.Options.Int("snapshot_every")), Block: uint64(c.Options.Int("block")),
+			SnapshotEvery: pacing.SnapshotEvery(c.Options), Block: uint64(c.Options.Int("block")),
 			Certificates: c.Options.Int("certificates"), Recent: 8 << 20,
 		}),
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/consensus/edge"
+	"github.com/edgebft/edgebft/internal/consensus/pacing"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -34,7 +35,7 @@ func newOptions(o protocols.Options) options {
 		pendingMax:         o.Int("pending_max"),
 		pipelineDepth:      uint64(o.Int("pipeline")),
 		checkpointInterval: uint64(o.Int("checkpoint")),
-		snapshotEvery:      uint64(o.Int("snapshot_every")),
+		snapshotEvery:      pacing.SnapshotEvery(o),
 		rotatePrimary:      o.Choice("primary") == "rotating",
 		logEnabled:         o.Bool("log"),
 		detectFaults:       o.Bool("detect"),
@@ -73,6 +74,7 @@ func Options() []protocols.Option {
 		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "persist votes before sending them; if disabled, a restart counts as disk loss"},
 		edge.Option("packed batches, fewer partial batches, short replies, " +
 			"and no client signatures for passive replicas unless detect is on"),
+		pacing.Option(),
 	}, smr.NotaryOptions()...)
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/consensus/certroute"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
+	"github.com/edgebft/edgebft/internal/consensus/pacing"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -23,6 +24,9 @@ func drawOptions(decl []protocols.Option, scale int64, d draw) map[string]string
 	set := make(map[string]string)
 	for _, o := range decl {
 		if o.Weakens || o.Name == edge.Name || o.Name == certroute.ForwarderOption { // see drawEdgeOption and drawForwarder
+			continue
+		}
+		if o.Name == pacing.Name { // it only delays requests, and drawing it would change the schedules of all seeds
 			continue
 		}
 		change := d.oneIn(2)

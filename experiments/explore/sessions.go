@@ -8,6 +8,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/pacing"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/internal/measure/sessionsim"
 	"github.com/edgebft/edgebft/netsim"
@@ -36,7 +37,7 @@ func (x *simulation) installSessions() error {
 	x.scheme = netsim.AppSchemeOf(&x.Kernel)
 	cfg := sessionsim.Config{
 		Scheme: x.scheme, Timeout: x.s.Gateways.Patience.Std(), Instances: x.Entry.BaseInstances,
-		Now: func() protocols.Time { return x.Sim.Now() },
+		BundleInterval: pacing.Interval(x.s.Options.Resolved), Now: func() protocols.Time { return x.Sim.Now() },
 	}
 	for i := range x.s.Gateways.Count {
 		cfg.Gateways = append(cfg.Gateways, x.s.GatewayIDs(i)[0])

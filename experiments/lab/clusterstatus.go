@@ -16,6 +16,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
+	"github.com/edgebft/edgebft/internal/consensus/pacing"
 )
 
 // ClusterStatus prints the state of every replica.
@@ -78,6 +79,9 @@ func reportStatus(ctx context.Context, w IO, o ClusterOptions, justStarted bool)
 		fmt.Fprint(w.Out, stateUsage.Describe())
 	}
 	r := c.Record()
+	if interval := pacing.Interval(cluster.OptionsAt(c.Cluster, r)); interval > 0 {
+		fmt.Fprintf(w.Out, "options.%s is %v\n", pacing.Name, interval)
+	}
 	fmt.Fprintf(w.Out, "epoch %d, cluster version %d%s: %s\n", r.Epoch, r.Version, describeReleases(list), h)
 	return verdict
 }

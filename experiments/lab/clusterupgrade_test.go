@@ -55,3 +55,18 @@ func TestClusterInitWarnsOfAForwarderThatItsVersionLacks(t *testing.T) {
 		require.Equal(t, want, strings.Contains(warnings.String(), "options.forwarder_from is ignored"), set)
 	}
 }
+
+func TestClusterInitOmitsABundleIntervalThatItsVersionLacks(t *testing.T) {
+	for version, isKept := range map[int]bool{6: false, 7: true} {
+		w, _ := newCapturingIO()
+		var warnings strings.Builder
+		w.Err = &warnings
+		set := []string{"protocol=chain", "options.bundle_interval=350ms"}
+		o := ClusterOptions{Dir: t.TempDir(), Set: set, Fsync: "never", Log: "info", ClusterVersion: version}
+		require.NoError(t, ClusterInit(w, o))
+		stored, err := os.ReadFile(filepath.Join(o.Dir, "scenario.yaml"))
+		require.NoError(t, err)
+		require.Equal(t, isKept, strings.Contains(string(stored), "bundle_interval"))
+		require.Equal(t, !isKept, strings.Contains(warnings.String(), "options.bundle_interval is ignored"))
+	}
+}

@@ -99,7 +99,9 @@ func (s *Scenario) deriveTiming(c *Catalog, app *App, defaultClients bool) error
 	if err := s.deriveOptions(&s.Options, "options", derived); err != nil {
 		return err
 	}
-	latency := d.requestLatency(s.entry.Options)
+	// The protocol's timeouts start when a bundle is sent, so only the waits of devices include the bundle interval.
+	interval := s.gatewayOptions().BundleInterval
+	latency := d.requestLatency(s.entry.Options) + interval
 	if s.derivesTimeout() {
 		s.raiseDuration("workload.timeout", &s.Workload.Timeout, s.Workload.Timeout.Std(), requestTimeoutFactor*latency)
 	}
@@ -195,6 +197,9 @@ const (
 // many steps.
 const warmupSteps = 20
 
+// deployedTickPeriod is the default time between two clock ticks of a deployed marketplace.
+const deployedTickPeriod = time.Second
+
 // workloadOptions returns the options that the application chooses for the load and the cluster.
 func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 	w := &s.Workload
@@ -224,7 +229,15 @@ func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 		e.MinLatency, e.Interval = max(e.MinLatency, realMinLatency), max(e.Interval, realMinInterval)
 	}
 	e.Outages = len(s.Faults) > 0 || len(s.Adversaries) > 0 || s.Membership != nil
+	e.Latency += spec.Gateways.BundleInterval
 	values := spec.Derive(given, s.Spread(), s.entry.Outstanding, e)
+	_, hasTick := given["tick"]
+	if spec.Gateways.BundleInterval > 0 && values != nil && !hasTick && values["tick"] < int64(deployedTickPeriod) {
+		// Clock ticks do not wait for the bundle interval, so more ticks than in a deployment would hide its effect.
+		given["tick"] = int64(deployedTickPeriod)
+		values = spec.Derive(given, s.Spread(), s.entry.Outstanding, e)
+		values["tick"] = given["tick"]
+	}
 	if s.doc.HasKey("workload.keys") || w.Keys != Default().Workload.Keys {
 		delete(values, "spare_devices")
 	}

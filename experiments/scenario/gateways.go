@@ -4,6 +4,7 @@ package scenario
 
 import (
 	"github.com/edgebft/edgebft/internal/consensus/edge"
+	"github.com/edgebft/edgebft/internal/consensus/pacing"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
@@ -40,10 +41,13 @@ func (g *Gateways) Options() gateway.Options {
 	}
 }
 
-// gatewayOptions is like [Gateways.Options], but also sets Edge if the protocol's "edge" option is on.
+// gatewayOptions is like [Gateways.Options], but also sets the fields that follow the protocol's options.
 func (s *Scenario) gatewayOptions() gateway.Options {
 	o := s.Gateways.Options()
 	o.Edge = s.Gateways != nil && edge.On(s.Options.Resolved)
+	if o.Portals && !o.Unbundled {
+		o.BundleInterval = pacing.Interval(s.Options.Resolved)
+	}
 	return o
 }
 

@@ -88,7 +88,8 @@ and without a restart.`,
 	cmd.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up")
 	cmd.Flags().IntVar(&o.Rules, "rules", 0, "raise the rules of the marketplace or your application to this version; irreversible")
 	cmd.Flags().StringArrayVar(&o.Set, "set", nil,
-		"change options.block=N, options.edge=true|false, options.forwarder_from=N or state_budget=SIZE; repeatable")
+		"change options.block=N, options.edge=true|false, options.forwarder_from=N, options.bundle_interval=TIME "+
+			"or state_budget=SIZE; repeatable")
 	addDeployFlags(cmd.Flags(), &o.SSH)
 	addDryRunFlag(cmd.Flags(), &o.DryRun)
 	return cmd

@@ -37,7 +37,7 @@ func TestOptionsChangeByReconfiguration(t *testing.T) {
 			write()
 			for _, options := range []string{
 				"--set options.block=7 --set options.edge=true",
-				"--set options.block=1 --set options.edge=false",
+				"--set options.block=1 --set options.edge=false --set options.bundle_interval=350ms",
 				"--set options.block=5 --set options.edge=true",
 			} {
 				o.run(0, "upgrade edge "+options, "edge runs with")
@@ -47,7 +47,9 @@ func TestOptionsChangeByReconfiguration(t *testing.T) {
 			o.run(0, "up edge", "")
 			write()
 			o.await("status edge", "the replicas run with options.edge")
+			o.run(0, "status edge", "options.bundle_interval is 350ms")
 			o.run(0, "upgrade edge --set options.block=5 --set options.edge=true", "already runs with")
+			o.run(0, "upgrade edge --set options.bundle_interval=350ms", "already runs with")
 
 			o.run(0, "backup edge file", "")
 			o.run(0, "restore file next --cluster edge", "")
@@ -69,7 +71,9 @@ func TestUpgradeRejectsBadOptions(t *testing.T) {
 		"options.block=0":                       "1 to 4096",
 		"options.block=4097":                    "1 to 4096",
 		"options.edge=maybe":                    "cannot set",
-		"options.checkpoint=8":                  "only options.block, options.edge and options.forwarder_from",
+		"options.checkpoint=8":                  "only options.block, options.edge, options.forwarder_from and",
+		"options.bundle_interval=350ms":         "needs cluster version 7",
+		"options.bundle_interval=2s":            "0s to 1s",
 		"options.block=1 --set options.block=2": "set twice",
 		"options.block=1 --rules 7":             "separate command",
 	} {

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/consensus/certroute"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
+	"github.com/edgebft/edgebft/internal/consensus/pacing"
 	"github.com/edgebft/edgebft/internal/consensus/padding"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/format/strict"
@@ -21,6 +23,7 @@ import (
 const (
 	blockKey           = "options." + scenario.BlockOption
 	forwarderKey       = "options." + certroute.ForwarderOption
+	intervalKey        = "options." + pacing.Name
 	certificatesOption = "certificates"
 	// retainedRequestCount is how many requests a replica keeps for readers that fall behind.
 	retainedRequestCount = 1 << 16
@@ -84,13 +87,15 @@ func (c *Cluster) optionSettings(key, value string) ([]epoch.Setting, error) {
 	switch {
 	case key == StoreBudgetSetting:
 		return c.storeBudgetSettings(value)
-	case key != blockKey && key != scenario.EdgeKey && key != forwarderKey:
-		return nil, fmt.Errorf("only %s, %s and %s can change in a running cluster, and a store's %s",
-			blockKey, scenario.EdgeKey, forwarderKey, StoreBudgetSetting)
+	case key != blockKey && key != scenario.EdgeKey && key != forwarderKey && key != intervalKey:
+		return nil, fmt.Errorf("only %s, %s, %s and %s can change in a running cluster, and a store's %s",
+			blockKey, scenario.EdgeKey, forwarderKey, intervalKey, StoreBudgetSetting)
 	case !options.Has(strings.TrimPrefix(key, "options.")):
 		return nil, fmt.Errorf("%s does not have this option", c.scenario.Protocol)
 	case key == forwarderKey:
 		return c.forwarderSettings(value)
+	case key == intervalKey:
+		return c.intervalSettings(value)
 	case key == scenario.EdgeKey:
 		on, err := strict.ParseBool(value)
 		if err != nil || on == edge.On(options) {
@@ -125,6 +130,36 @@ func (c *Cluster) forwarderSettings(value string) ([]epoch.Setting, error) {
 		return nil, nil
 	default:
 		return []epoch.Setting{{Name: certroute.ForwarderOption, Value: int64(witnesses)}}, nil
+	}
+}
+
+func (c *Cluster) intervalSettings(value string) ([]epoch.Setting, error) {
+	option := pacing.Option()
+	switch interval, err := scenario.ParseOption(option, value); {
+	case err != nil:
+		return nil, err
+	case interval < 0 || interval > option.Max:
+		return nil, fmt.Errorf("the allowed range is 0s to %v", time.Duration(option.Max))
+	case c.Record().Version < pacing.ClusterVersion:
+		return nil, fmt.Errorf("a bundle interval needs cluster version %d, and %s has version %d; first run: "+
+			"edgebft cluster upgrade %[2]s", pacing.ClusterVersion, c.Dir, c.Record().Version)
+	case time.Duration(interval) == pacing.Interval(OptionsAt(c, c.Record())):
+		return nil, nil
+	default:
+		return []epoch.Setting{{Name: pacing.Name, Value: interval}}, nil
+	}
+}
+
+// BundleInterval returns a function for batcher.Config.Interval, which follows the epoch record that its argument
+// returns. The function is not safe for concurrent use.
+func BundleInterval(c *Cluster, current func() *epoch.Record) func() time.Duration {
+	var record *epoch.Record
+	var interval time.Duration
+	return func() time.Duration {
+		if r := current(); r != record { // resolving the options is too slow for every request
+			record, interval = r, pacing.Interval(OptionsAt(c, r))
+		}
+		return interval
 	}
 }
 

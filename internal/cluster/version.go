@@ -4,11 +4,13 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/consensus/certroute"
+	"github.com/edgebft/edgebft/internal/consensus/pacing"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
@@ -31,27 +33,42 @@ func InitialVersion(s *scenario.Scenario, requested int) (int, error) {
 	return cmp.Or(requested, newest), nil
 }
 
+// laterOptions lists the options that need a minimum cluster version.
+var laterOptions = []struct {
+	name    string
+	version int
+}{{certroute.ForwarderOption, certroute.ClusterVersion}, {pacing.Name, pacing.ClusterVersion}}
+
 // ScenarioForVersion returns the scenario to store with a new cluster of the given version. It omits the options that
 // have no effect in that version, because the releases that it is meant for would reject them.
 func ScenarioForVersion(s *scenario.Scenario, version int) *scenario.Scenario {
-	if _, set := s.Options.Set[certroute.ForwarderOption]; !set || version >= certroute.ClusterVersion {
-		return s
+	for _, o := range laterOptions {
+		if _, set := s.Options.Set[o.name]; set && version < o.version {
+			older := *s
+			older.Options.Set = maps.Clone(s.Options.Set)
+			delete(older.Options.Set, o.name)
+			s = &older
+		}
 	}
-	older := *s
-	older.Options.Set = maps.Clone(s.Options.Set)
-	delete(older.Options.Set, certroute.ForwarderOption)
-	return &older
+	return s
 }
 
 // UnusedOption returns the reason why ScenarioForVersion omits an option that the user has set, or nil. The version is
 // the argument of InitialVersion.
 func UnusedOption(s *scenario.Scenario, requested int) error {
 	version, err := InitialVersion(s, requested)
-	if _, derived := s.Derived()[forwarderKey]; err != nil || derived || ScenarioForVersion(s, version) == s {
+	if err != nil {
 		return nil
 	}
-	return fmt.Errorf("%s is ignored, because it needs cluster version %d, and this cluster has version %d",
-		forwarderKey, certroute.ClusterVersion, version)
+	var reasons []error
+	for _, o := range laterOptions {
+		_, set := s.Options.Set[o.name]
+		if _, derived := s.Derived()["options."+o.name]; set && !derived && version < o.version {
+			reasons = append(reasons, fmt.Errorf("options.%s is ignored, because it needs cluster version %d, "+
+				"and this cluster has version %d", o.name, o.version, version))
+		}
+	}
+	return errors.Join(reasons...)
 }
 
 // InitialWorkloadRules returns the value of Cluster.WorkloadRules for a new cluster with the given cluster version. The

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/consensus/edge"
+	"github.com/edgebft/edgebft/internal/consensus/pacing"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -48,7 +49,7 @@ func Protocol() protocols.Entry {
 		Throughput:  protocols.ThroughputShare{AfterGST: 70, Byzantine: 40},
 		Hosts:       protocols.OnSimulator | protocols.OnTCP,
 		Outstanding: 1,
-		Options:     append(Options(), edge.Option(edgeChanges)),
+		Options:     append(Options(), edge.Option(edgeChanges), pacing.Option()),
 		Messages:    Messages,
 		Observers:   observers,
 		Attacks:     Attacks(), ClientAttacks: ClientAttacks(),
@@ -87,7 +88,7 @@ func NewReplica(c *protocols.Config) *smr.Replica {
 func replicaOptions(c *protocols.Config, oc OrdererConfig) smr.ReplicaOptions {
 	return smr.ReplicaOptions{
 		Window: 1, TransferTimeout: 2 * oc.Resend, RelayAfter: oc.Resend, SignFor: 10 * oc.Timeout,
-		SnapshotEvery: uint64(c.Options.Int("snapshot_every")),
+		SnapshotEvery: pacing.SnapshotEvery(c.Options),
 		Block:         uint64(c.Options.Int("block")), Certificates: c.Options.Int("certificates"),
 		Ahead: oc.Window, BatchMax: oc.BatchMax, Recent: 8 << 20,
 	}

@@ -48,6 +48,8 @@ type Options struct {
 	// Unbundled makes the portals send each transaction as a separate request, as they do before version 7 of the
 	// ledger's rules.
 	Portals, Unbundled bool
+	// BundleInterval is the protocol's option "bundle_interval". Only portals keep it.
+	BundleInterval time.Duration
 }
 
 // Defaults of Options.

@@ -12,7 +12,8 @@
 // keeps the Quorum protocol from aborting. No protocol's safety depends on that order. The replicas may commit the
 // requests in flight in any order, so the caller must keep at most one transaction per account in flight.
 //
-// A batcher has no timer: a transaction waits only for requests in flight, as the [Window] decides.
+// By default a transaction waits only for requests in flight, as the [Window] decides. With [Config.Interval], it also
+// waits until the previous request is old enough, so that the replicas sync their logs less often.
 package batcher
 
 import (
@@ -59,6 +60,12 @@ type Config struct {
 	// OnCommit, if set, is called for each committed request. Its arguments are the number of the committing view or
 	// instance, the request's number of operations (excluding clock ticks), and the request's size in bytes.
 	OnCommit func(view uint64, operations, size int)
+	// Interval, if set, returns the minimum time from one request to the next, which may change. Clock ticks, large
+	// bundles and operations that cannot be bundled do not wait for it.
+	Interval func() time.Duration
+	// SetTimer arranges one call of [Batcher.OnTimer] after the given time. Only a batcher that has an Interval and does
+	// not use [Batcher.AddClient] needs it.
+	SetTimer func(time.Duration)
 }
 
 // Submission is a transaction or an ordered read.
@@ -89,6 +96,10 @@ type Batcher struct {
 	queuedBytes int          // total size of the queued operations
 	addedCount  uint64
 	windowScale int // the multiple of WindowSize that may be in flight
+
+	hasSent    bool
+	lastSentAt protocols.Time
+	isTimerSet bool
 
 	isWindowFull bool // at the end of the last Flush
 	flushedAt    protocols.Time
@@ -211,7 +222,9 @@ func (b *Batcher) fillSenders(now protocols.Time, senders []*Sender, bundling bo
 		}
 		b.dropExpired()
 		limit := min(len(b.queue), 1)
-		if bundling {
+		if interval := b.interval(); bundling && interval > 0 {
+			limit = b.nextPacedBundleSize(now, len(senders), interval)
+		} else if bundling {
 			limit = b.nextBundleSize(now, len(senders))
 		}
 		if limit == 0 {
@@ -219,6 +232,7 @@ func (b *Batcher) fillSenders(now protocols.Time, senders []*Sender, bundling bo
 		}
 		op := b.takeBatch(s, limit)
 		s.requestBytes, s.sentAt = len(op), now
+		b.hasSent, b.lastSentAt = true, now
 		b.window.Sent(now, len(s.batch))
 		s.send(op)
 	}

@@ -16,7 +16,43 @@ func (b *Batcher) AddClient(inner protocols.Client) protocols.Client {
 		last++
 		inner.Invoke(last, op)
 	})
-	return Intercept(inner, func(now protocols.Time, c protocols.Completion) { s.Complete(now, c, nil) })
+	client := &interceptedClient{inner, func(now protocols.Time, c protocols.Completion) { s.Complete(now, c, nil) }}
+	if b.cfg.SetTimer != nil {
+		return client
+	}
+	owner := &timerClient{interceptedClient: client, batcher: b}
+	b.cfg.SetTimer = owner.setTimer
+	return owner
+}
+
+// timerClient is the first client of a batcher. It owns the timer of Config.Interval.
+type timerClient struct {
+	*interceptedClient
+	batcher  *Batcher
+	env      protocols.Env
+	timerEnv protocols.Env // nil until the first timer, so that a run without an interval has no further path
+}
+
+// Start implements protocols.Node.
+func (c *timerClient) Start(env protocols.Env, boot protocols.Boot) {
+	c.env = env
+	c.interceptedClient.Start(env, boot)
+}
+
+func (c *timerClient) setTimer(d time.Duration) {
+	if c.timerEnv == nil {
+		c.timerEnv = c.env.Sub("interval")
+	}
+	c.timerEnv.SetTimer(d, 1, 0)
+}
+
+// Timeout implements protocols.Node.
+func (c *timerClient) Timeout(t protocols.Timer) {
+	if c.timerEnv != nil && t.Path == c.timerEnv.Path() {
+		c.batcher.OnTimer(c.env.Now())
+		return
+	}
+	c.interceptedClient.Timeout(t)
 }
 
 // Intercept returns a client that passes its completions to a function instead of to the host.

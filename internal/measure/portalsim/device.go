@@ -17,6 +17,8 @@ const (
 	resendAfter = 10 * time.Second
 	// retryAfter is the delay that a portal requests in its Retry-After header when it has too many pending transactions.
 	retryAfter = time.Second
+	// maxPostsPerInterval limits the partial batches that overlap with an open request, per bundle interval.
+	maxPostsPerInterval = 16
 )
 
 const (
@@ -28,7 +30,8 @@ const (
 // NewDevice returns a client that posts its transactions to the first portal that is up. If Batch is 1, each
 // transaction is an HTTP request. Otherwise the devices of a host share an HTTP client that batches their transactions.
 // That client posts a full batch immediately, and a partial batch only when it has no open request. A device's
-// transaction thus waits for at most one set of earlier requests, which run concurrently.
+// transaction thus waits for at most one set of earlier requests, which run concurrently. With a bundle
+// interval, an open request is likely to be waiting in the portal, so the client does not wait for it.
 func NewDevice(c *gateway.Config) protocols.Client { return NewDeviceAt(c, 0) }
 
 // NewDeviceAt is like [NewDevice], but tries the portal with the given index first.
@@ -126,10 +129,15 @@ func (h *httpClient) enqueue(d *device) {
 // transactions from the same instant share a batch.
 func (h *httpClient) schedulePost() {
 	full := len(h.queue) >= h.config.Batch
-	if len(h.queue) == 0 || !full && (len(h.openPosts) > 0 || h.postTimer != 0) {
+	awaitsResponse := len(h.openPosts) > 0 && h.config.BundleInterval == 0
+	if len(h.queue) == 0 || !full && (awaitsResponse || h.postTimer != 0) {
 		return
 	}
-	wait := h.queue[0].queuedAt.Add(h.config.Delay).Sub(h.env.Now())
+	delay := h.config.Delay
+	if len(h.openPosts) > 0 {
+		delay = max(delay, h.config.BundleInterval/maxPostsPerInterval)
+	}
+	wait := h.queue[0].queuedAt.Add(delay).Sub(h.env.Now())
 	if full {
 		wait = 0
 	}

@@ -5,6 +5,7 @@ package portalsim
 import (
 	"encoding/binary"
 	"slices"
+	"time"
 
 	"github.com/edgebft/edgebft/internal/app/batcher"
 	"github.com/edgebft/edgebft/internal/app/bundle"
@@ -100,6 +101,7 @@ func newPortal(c *Config, id protocols.NodeID, index int) *portal {
 	p.dropRequests()
 	p.batcher = batcher.New(batcher.Config{
 		Instances: c.Instances, CanBundle: func() bool { return !c.Gateways.Unbundled },
+		Interval: func() time.Duration { return c.Gateways.BundleInterval },
 		OnCommit: func(view uint64, transactions, size int) {
 			c.Gateways.AddStats(gateway.Stats{Requests: 1, Bytes: uint64(size), Transactions: uint64(transactions)})
 			c.OnCommit(id, view, transactions)

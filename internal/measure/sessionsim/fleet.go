@@ -36,6 +36,8 @@ type Config struct {
 	Timeout time.Duration
 	// Instances is the protocol's Entry.BaseInstances.
 	Instances []string
+	// BundleInterval is the protocol's option "bundle_interval".
+	BundleInterval time.Duration
 	// Now returns the simulator's time.
 	Now func() protocols.Time
 }

@@ -3,6 +3,8 @@
 package sessionsim
 
 import (
+	"time"
+
 	"github.com/edgebft/edgebft/internal/app/batcher"
 	"github.com/edgebft/edgebft/internal/app/opbatch"
 	"github.com/edgebft/edgebft/protocols"
@@ -22,6 +24,7 @@ func (f *Fleet) NewGateways() func(inner protocols.Client, id protocols.NodeID) 
 		g = &gatewayNode{fleet: f, openRequests: make(map[openRequest]bool)}
 		g.batcher = batcher.New(batcher.Config{
 			Format: &batchFormat, Instances: f.cfg.Instances, CanBundle: func() bool { return true }, Unbounded: true,
+			Interval: func() time.Duration { return f.cfg.BundleInterval },
 		})
 		g.Client = g.batcher.AddClient(inner)
 		return g

@@ -135,6 +135,15 @@ func (c *Conn) replicaCounts() (connected, quorum, members int) {
 // protocols.Entry.BaseInstances.
 func (c *Conn) Instances() []string { return c.system.Entry.BaseInstances }
 
+// BundleInterval returns a function that gives the option "bundle_interval" in the latest known epoch; see
+// cluster.BundleInterval.
+func (c *Conn) BundleInterval() func() time.Duration {
+	return cluster.BundleInterval(cluster.Of(c.system), func() *epoch.Record {
+		r, _ := c.system.Epoch()
+		return r
+	})
+}
+
 // Authority returns the device.Authority of the latest known epoch, or ErrClusterVersion if that epoch does not support
 // devices.
 func (c *Conn) Authority() (*device.Authority, error) {

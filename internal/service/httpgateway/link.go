@@ -67,7 +67,8 @@ func (l *link) run(ctx context.Context, id *clusterclient.Identity) (err error) 
 		}
 		return err
 	}
-	l.pipeline = newPipeline(l.conn.Instances(), l.conn.ReserveSpare(), l.roster.supportsDevices, l.send)
+	l.pipeline = newPipeline(
+		l.conn.Instances(), l.conn.ReserveSpare(), l.roster.supportsDevices, l.conn.BundleInterval(), l.send)
 	close(l.opened)
 	<-ctx.Done()
 	return l.conn.Close()

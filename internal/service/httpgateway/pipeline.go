@@ -42,13 +42,16 @@ type pipeline struct {
 }
 
 // newPipeline returns a pipeline that executes requests through the given transport. senders is the maximum number of
-// concurrent requests. Operations are batched once canBatch returns true.
-func newPipeline(instances []string, senders int, canBatch func() bool, send transport) *pipeline {
+// concurrent requests. Operations are batched once canBatch returns true. interval is the batcher's Config.Interval.
+func newPipeline(
+	instances []string, senders int, canBatch func() bool, interval func() time.Duration, send transport,
+) *pipeline {
 	p := &pipeline{startedAt: time.Now()}
 	p.batcher = batcher.New(batcher.Config{
 		Format: &batchFormat, Instances: instances, CanBundle: canBatch,
 		Unbounded: true, // the HTTP handler already limits the number of concurrent operations
 		OnCommit:  func(uint64, int, int) { p.lastCommitAt = time.Now() },
+		Interval:  interval, SetTimer: func(d time.Duration) { time.AfterFunc(d, p.onTimer) },
 	})
 	for range senders {
 		var s *batcher.Sender
@@ -66,6 +69,12 @@ func newPipeline(instances []string, senders int, canBatch func() bool, send tra
 }
 
 func (p *pipeline) now() protocols.Time { return protocols.Time(time.Since(p.startedAt)) }
+
+func (p *pipeline) onTimer() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.batcher.OnTimer(p.now())
+}
 
 func markSentAndBuildRequest(op []byte, batch []batcher.Submission) keystore.Request {
 	request := keystore.Request{Op: op, Count: len(batch)}

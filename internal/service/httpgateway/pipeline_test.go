@@ -7,6 +7,7 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -19,7 +20,7 @@ import (
 func TestPipelineBatchesWithdrawsAndResendsDeferredOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		requests, results := make(chan keystore.Request, 1), make(chan []byte)
-		p := newPipeline(nil, 1, func() bool { return true }, func(r keystore.Request) (protocols.Completion, error) {
+		p := newPipeline(nil, 1, func() bool { return true }, nil, func(r keystore.Request) (protocols.Completion, error) {
 			requests <- r
 			return protocols.Completion{Result: <-results}, nil
 		})
@@ -64,8 +65,24 @@ func TestPipelineBatchesWithdrawsAndResendsDeferredOperations(t *testing.T) {
 	})
 }
 
+func TestPipelineKeepsTheBundleInterval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start, sentAt := time.Now(), make(chan time.Duration, 3)
+		interval := func() time.Duration { return time.Second }
+		p := newPipeline(nil, 1, func() bool { return true }, interval, func(keystore.Request) (protocols.Completion, error) {
+			sentAt <- time.Since(start)
+			return protocols.Completion{Result: []byte{}}, nil
+		})
+		for i := range cap(sentAt) {
+			_, err := p.invoke(t.Context(), &operation{op: []byte("a")})
+			require.NoError(t, err)
+			require.Equal(t, time.Duration(i)*time.Second, <-sentAt)
+		}
+	})
+}
+
 func TestPipelineSendsNothingAfterTheTimeout(t *testing.T) {
-	p := newPipeline(nil, 1, func() bool { return true }, func(keystore.Request) (protocols.Completion, error) {
+	p := newPipeline(nil, 1, func() bool { return true }, nil, func(keystore.Request) (protocols.Completion, error) {
 		return protocols.Completion{Result: []byte{}}, nil
 	})
 	expired, cancel := context.WithCancel(t.Context())

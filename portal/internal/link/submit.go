@@ -42,7 +42,10 @@ func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.
 	if c.Clock {
 		first, count = grant.Collector(), count+1
 	}
-	b := batcher.New(batcher.Config{Instances: l.system.Entry.BaseInstances, CanBundle: l.canBundle, OnCommit: c.OnCommit})
+	b := batcher.New(batcher.Config{
+		Instances: l.system.Entry.BaseInstances, CanBundle: l.canBundle, OnCommit: c.OnCommit,
+		Interval: cluster.BundleInterval(l.cluster, l.currentRecord),
+	})
 	l.outbox.batcher, l.outbox.batcherClientID = b, first
 	l.tickClient = tickClient{Client: b.TickClient(), onLatency: l.onLatency, minPeriod: c.MinTickPeriod, ledger: c.Ledger}
 	return l.host.AddClients(nettcp.ClientsSpec{First: first, Count: count, New: func(id protocols.NodeID) protocols.Client {
@@ -68,10 +71,7 @@ const minBundlingClusterVersion = 6
 // fill. Bundling also requires a block size of one operation. Bundles reduce the number of operations, so a block with
 // room for several operations would not fill up.
 func (l *Link) canBundle() bool {
-	record, _ := l.system.Epoch()
-	if l.uplink != nil { // with an uplink, this runs on the follower's event loop and may read that follower's state
-		record = l.follower.Trail().Record()
-	}
+	record := l.currentRecord()
 	if o := &l.outbox; o.epochRecord != record {
 		o.epochRecord = record
 		o.recordAllowsBundles = l.poller == nil && record.Version >= minBundlingClusterVersion &&
@@ -79,6 +79,15 @@ func (l *Link) canBundle() bool {
 			!l.cluster.Resolved().Gateways.Options().Unbundled
 	}
 	return l.outbox.recordAllowsBundles && l.ledger.Progress().AcceptsBundles
+}
+
+// currentRecord returns the record of the latest known epoch. Call it only on the batcher's event loop.
+func (l *Link) currentRecord() *epoch.Record {
+	if l.uplink != nil { // with an uplink, this runs on the follower's event loop and may read that follower's state
+		return l.follower.Trail().Record()
+	}
+	record, _ := l.system.Epoch()
+	return record
 }
 
 func (l *Link) observeClock() clockview.Observation {

@@ -177,7 +177,11 @@ func (u *uplink) send(_ protocols.NodeID, m protocols.WireMessage) {
 // addSenders lets the link's batcher send its requests through the follower.
 func (u *uplink) addSenders() {
 	l := u.link
-	b := batcher.New(batcher.Config{Forwarded: true, CanBundle: l.canBundle})
+	onTimer := func(env protocols.LoadEnv) { l.outbox.batcher.OnTimer(env.Now()) }
+	b := batcher.New(batcher.Config{
+		Forwarded: true, CanBundle: l.canBundle, Interval: cluster.BundleInterval(l.cluster, l.currentRecord),
+		SetTimer: func(d time.Duration) { time.AfterFunc(d, func() { l.host.Do(l.readerID, onTimer) }) },
+	})
 	l.outbox.batcher, l.outbox.batcherClientID = b, l.readerID
 	for range maxInvocations {
 		var s *batcher.Sender
