@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -44,16 +45,32 @@ func parseParamChange(name, value string, from uint64) (p market.ParamSet, err e
 	if p.Key, err = market.ParamNamed(name); err != nil {
 		return p, err
 	}
-	if p.Value, err = strconv.ParseUint(value, 10, 64); err != nil {
-		return p, fmt.Errorf("%s: %q is not a whole number", name, value)
+	if p.Value, err = parseParamValue(p.Key, value); err != nil {
+		return p, fmt.Errorf("%s: %w", name, err)
 	}
 	switch {
 	case p.Key == market.RulesVersion:
 		return p, errors.New("to raise the rules version, use edgebft cluster upgrade --rules")
 	case p.Key == market.Tier && p.Value < 2:
 		return p, errors.New("tier can only be set to 2, because funds may be locked in the tier 2 markets")
+	case p.Key == market.StateBudget && p.Value == 0:
+		return p, errors.New("a state budget cannot be removed; set a larger one instead")
 	}
 	return p, p.Key.Check(p.Value)
+}
+
+// parseParamValue parses a whole number. The state budget may also have a unit, such as MiB.
+func parseParamValue(key market.Param, text string) (uint64, error) {
+	value, err := strconv.ParseUint(text, 10, 64)
+	switch {
+	case err == nil:
+		return value, nil
+	case key == market.StateBudget:
+		var size strict.Bytes
+		err = size.ParseScalar(text)
+		return uint64(size), err
+	}
+	return 0, fmt.Errorf("%q is not a whole number", text)
 }
 
 // checkParamChange detects a change that the ledger would reject, before any administrator signs it.

@@ -26,7 +26,7 @@ const (
 // Replicas announce only the cluster version that they support. Every new version of the rules therefore needs a new
 // cluster version.
 func maxLedgerRules(version uint32) int64 {
-	byVersion := [...]int64{0: 3, 1: 3, epoch.Seated: 3, epoch.Extended: 4, epoch.Cofactored: 5, 5: 6, 6: 7}
+	byVersion := [...]int64{0: 3, 1: 3, epoch.Seated: 3, epoch.Extended: 4, epoch.Cofactored: 5, 5: 6, 6: 7, 7: 8}
 	return byVersion[min(version, uint32(len(byVersion)-1))]
 }
 

@@ -52,7 +52,8 @@ func (s *State) paramSet(p *ParamSet) Code {
 	if p.EffectiveAt <= s.Position() {
 		return ErrPastHeight
 	}
-	if p.Key == RulesVersion || p.Key == Tier && p.Value < 2 || p.Key.Since() > s.rulesVersion() || p.Key.Check(p.Value) != nil {
+	switchesOff := p.Key == Tier && p.Value < 2 || p.Key == StateBudget && p.Value == 0
+	if p.Key == RulesVersion || switchesOff || p.Key.Since() > s.rulesVersion() || p.Key.Check(p.Value) != nil {
 		return ErrLimit
 	}
 	s.params.put(paramKey{p.Key, p.EffectiveAt}, p.Value)

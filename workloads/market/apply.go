@@ -24,6 +24,9 @@ type rule struct {
 	apply            func(*State, Payload) Code
 	// codes lists the error codes that apply can return, in the order of its checks.
 	codes []Code
+	// addsRows is set if the type can make the state count more against its budget. No other type is ever rejected for
+	// lack of room.
+	addsRows bool
 }
 
 // sinceRules sets the version of the rules that introduced the type.
@@ -179,6 +182,16 @@ func init() {
 	tier2(TypeCoverOpen, newRule("CoverOpen", (*State).coverOpen, self).withErrorCodes(ErrDeviceUnknown, ErrRevoked, ErrUnknownRecipient, ErrTermsChanged, ErrFunds, ErrLimit))
 	tier2(TypeCoverPay, newRule("CoverPay", (*State).coverPay, self).withErrorCodes(ErrCoverState, ErrWrongParty, ErrRevoked, ErrTermsChanged, ErrUnits, ErrFunds, ErrLimit))
 	tier2(TypeCoverClose, newRule("CoverClose", (*State).coverClose, self).withErrorCodes(ErrCoverState, ErrWrongParty))
+
+	for _, t := range []Type{
+		TypeAccountOpen, TypeModelPut, TypeDeviceRegister, TypeDeviceClaim, TypeOwnershipTransfer, TypeAnchorReadings,
+		TypeAuctionOpen, TypeAuctionBatchOpen, TypeBidCommit, TypeBidOpen, TypeTopicPut, TypeAccessBuy, TypeServicePost,
+		TypeProviderOffer, TypeVoterEnrol, TypeChannelOpen, TypeFeatureUnlock, TypeEpcisAnchor, TypeShipmentEscrow,
+		TypeSessionReserve, TypeSlotOpen, TypeEnergyOrder, TypeCoverOpen,
+	} {
+		rules[t].addsRows = true
+		rules[t].codes = append(rules[t].codes, ErrShareFull, ErrStateFull)
+	}
 }
 
 // parseTx decodes op into the scratch transaction, for execution at the given position. The returned payload is scratch
@@ -220,6 +233,9 @@ func (s *State) Apply(op []byte, verify protocols.Verify) []byte {
 // operation. onResult may read the state's rows and call LastChanges.
 func (s *State) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) (result []byte) {
 	s.startBackgroundHashing()
+	if s.meter != nil {
+		s.meter.update() // keeps the lists of changed rows short
+	}
 	s.version++
 	s.journalStep = firstJournalStep(s.version)
 	if c := s.DueCommittee(); c != nil {
@@ -280,7 +296,12 @@ func (s *State) execute(op []byte, verify protocols.Verify) Code {
 	s.journalStep++
 	// Handlers use s.verify for signatures inside the payload.
 	s.verify = verify
-	code := r.apply(s, p)
+	var code Code
+	if r.addsRows && s.enforcesBudget() {
+		code = s.applyWithinBudget(r, p)
+	} else {
+		code = r.apply(s, p)
+	}
 	s.verify = nil
 	if code != OK {
 		for _, t := range s.tables {

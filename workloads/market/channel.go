@@ -158,7 +158,7 @@ func (s *State) closeChannel(id ID, toPayee uint64) {
 	s.credit(cmp.Or(v.Owner, v.Payee), toPayee)
 	s.credit(v.Payer, v.Deposit-toPayee)
 	s.removeOpenObject(v.Payer)
-	s.scheduleExpiry(addSat(s.Now(), s.param(TRetain)), ExpirePrune, id)
+	s.schedulePruning(id, addSat(s.Now(), s.param(TRetain)))
 }
 
 // Promise is an off-ledger payment: the payer's signed statement that it owes a total of Cum on a channel.

@@ -138,7 +138,7 @@ func (s *State) endSession(id ID) {
 	}
 	v := s.sessions.replace(id, next)
 	s.unlockFunds(v.Driver, PotSessions, v.MaxCost, v.Operator, v.Cost+v.NoShowFee)
-	s.rescheduleExpiry(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireSession, id)
+	s.scheduleTier2Pruning(&v.Due, ExpireSession, id)
 }
 
 // onSessionDeadline handles a session's entry in the expiry queue: it ends a live session, and prunes a session that

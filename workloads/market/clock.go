@@ -57,6 +57,7 @@ func (s *State) clockTick(p *ClockTick) Code {
 	s.advanceClock(reading, lag, p.IdleMS)
 	s.clock.mut(0).Tick = s.tx.Nonce
 	s.runDueActions()
+	s.pruneAtTick()
 	return OK
 }
 
@@ -73,7 +74,8 @@ func (s *State) unscheduleExpiry(deadline uint64, kind ExpiryKind, id ID) {
 // rescheduleExpiry moves a tier 2 object's only entry in the expiry queue to a new deadline. The argument "due" points
 // to the object's deadline field, which is updated too.
 func (s *State) rescheduleExpiry(due *uint64, to uint64, kind ExpiryKind, id ID) {
-	s.unscheduleExpiry(*due, kind, id)
+	s.unscheduleExpiry(*due, kind&^retiredFlag, id)
+	s.unscheduleExpiry(*due, kind|retiredFlag, id)
 	*due = to
 	s.scheduleExpiry(to, kind, id)
 }
@@ -219,6 +221,7 @@ func (s *State) endBeaconEpoch(deadline uint64) {
 	c.EpochAt = addSat(deadline, addSat(mulSat(skipped, length), length))
 	c.Reveals = 0
 	s.scheduleExpiry(c.EpochAt, ExpireBeaconEpoch, ID{})
+	s.pruneBeacons()
 
 	if n := uint64(len(seats)); n > 0 {
 		fees := s.Pot(Fees)

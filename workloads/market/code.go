@@ -31,6 +31,8 @@ const (
 	ErrOverflow         Code = 113
 	ErrLimit            Code = 114
 	ErrTermsChanged     Code = 115
+	ErrStateFull        Code = 116
+	ErrShareFull        Code = 117
 	ErrKeyInUse         Code = 120
 	ErrUnknownRecipient Code = 121
 	ErrNoRekey          Code = 122
@@ -151,6 +153,7 @@ var codeNames = map[Code]string{
 	ErrPriceBand: "price band or duplicate order", ErrCleared: "cleared", ErrEnergyMeter: "energy meter",
 	ErrTopicKind: "topic kind", ErrUnits: "units", ErrMaximumTotal: "maximum total", ErrCoverState: "cover state",
 	ErrTermsChanged: "terms differ from those signed",
+	ErrStateFull:    "state budget full", ErrShareFull: "account's share of the state budget full",
 
 	ErrPeerUnknown: "unknown peer", ErrPeerFrozen: "frozen peer", ErrPeerExists: "peer exists",
 	ErrPeerBacklog: "backlog full", ErrPeerTerms: "terms of the site", ErrZeroAmount: "zero amount",

@@ -72,21 +72,35 @@ func Sample(service ID, epoch uint32, beacon Hash, n, k uint32) []uint32 {
 
 // SampleOf returns the indices of the data units that an auditor checks in an epoch of a sampling service. The provider
 // first anchors the epoch's data, with ServiceSite as the site and the epoch as the slot. The next beacon value then
-// seeds the sample. SampleOf returns false until both the anchor and that beacon value exist.
+// seeds the sample. SampleOf returns false until both the anchor and that beacon value exist, and once the value may have
+// been pruned.
 func (s *State) SampleOf(service ID, epoch uint32) ([]uint32, bool) {
 	v := s.services.get(service)
-	a := s.anchors.get(anchorKey{ServiceSite(service), uint64(epoch)})
-	if v == nil || a == nil {
+	first, ok := s.beaconAfterAnchor(service, epoch)
+	if v == nil || !ok {
 		return nil, false
+	}
+	a := s.anchors.get(anchorKey{ServiceSite(service), uint64(epoch)})
+	isNeeded := v.Mechanism == Sampling && epoch >= v.Judged
+	if all := s.index.beaconEpochs; s.hasBudget() && !isNeeded && len(all) >= beaconsKept && first <= all[len(all)-beaconsKept] {
+		return nil, false
+	}
+	return Sample(service, epoch, s.beacons.get(first).Value, a.Count, uint32(v.SampleK)), true
+}
+
+// beaconAfterAnchor returns the beacon epoch of the first retained value that followed the anchor of a service's epoch.
+func (s *State) beaconAfterAnchor(service ID, epoch uint32) (beaconEpoch uint32, ok bool) {
+	a := s.anchors.get(anchorKey{ServiceSite(service), uint64(epoch)})
+	if a == nil {
+		return 0, false
 	}
 	// Beacon values are finalized in epoch order, but some epochs have no value.
 	fixed := s.index.beaconEpochs
 	i := sort.Search(len(fixed), func(i int) bool { return s.beacons.get(fixed[i]).At > a.At })
 	if i == len(fixed) {
-		return nil, false
+		return 0, false
 	}
-	first := s.beacons.get(fixed[i])
-	return Sample(service, epoch, first.Value, a.Count, uint32(v.SampleK)), true
+	return fixed[i], true
 }
 
 // drawPanel draws the voters for an epoch at random, weighted by stake, and returns them in ascending order. Each

@@ -254,12 +254,15 @@ func (s *State) onSlotDeadline(id ID) {
 			s.creditPot(Kitty, forfeit)
 			s.orders.del(partyKey{id, acc})
 		}
-		next := addSat(s.Now(), 1)
-		if len(traders) <= orderPruneBatchSize {
-			next = max(next, addSat(v.Gate, s.param(TRetain)))
-		}
 		v = s.slots.mut(id)
 		v.State = SlotArchived
-		s.rescheduleExpiry(&v.Due, next, ExpireSlot, id)
+		switch next := addSat(s.Now(), 1); {
+		case len(traders) > orderPruneBatchSize:
+			s.rescheduleExpiry(&v.Due, next, ExpireSlot, id)
+		case s.hasBudget():
+			s.rescheduleExpiry(&v.Due, v.Gate, ExpireSlot|retiredFlag, id)
+		default:
+			s.rescheduleExpiry(&v.Due, max(next, addSat(v.Gate, s.param(TRetain))), ExpireSlot, id)
+		}
 	}
 }

@@ -5,6 +5,8 @@ package market
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -30,6 +32,15 @@ func (c Chance) Next() []byte { return c.c.next() }
 
 // Verify checks application signatures.
 func (c Chance) Verify(x protocols.SigCheck) bool { return c.c.verify(x) }
+
+// SetParam returns the administrators' transaction that changes a parameter from the operation after the next.
+func (c Chance) SetParam(p Param, value uint64) []byte {
+	k := c.c.kit
+	op, err := Sign(k.scheme, k.envelope("admin1"), &ParamSet{p, value, k.s.Position() + 2},
+		k.signer("admin1", RoleAdmin), k.signer("admin2", RoleAdmin))
+	require.NoError(k.t, err)
+	return op
+}
 
 // RaiseRules upgrades a ledger of the kit to version 5 of the rules with its next operation.
 func RaiseRules(s *State) {

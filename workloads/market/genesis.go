@@ -337,6 +337,7 @@ func (g *Genesis) addToState(s *State) error {
 	length := s.param(BeaconEpoch)
 	s.clock.put(0, Clock{NextAccount: next, EpochAt: length})
 	s.scheduleExpiry(length, ExpireBeaconEpoch, ID{})
+	s.startBudget(0)
 	for _, r := range g.Replicas {
 		s.accounts.mut(r).Roles |= Replica
 	}

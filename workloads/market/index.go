@@ -124,8 +124,17 @@ func (x *index) attach(s *State) {
 		removeChild(x.grantsByConsumer, k.party, k.object, compareID)
 		removeChild(x.granteesByObject, k.object, k.party, cmp.Compare[uint64])
 	}
-	s.topics.onAdd = func(k ID, t *Topic) { addChild(x.topicsByDevice, t.Device, k, compareID) }
-	s.topics.onRemove = func(k ID, t *Topic) { removeChild(x.topicsByDevice, t.Device, k, compareID) }
+	s.topics.onAdd = func(k ID, t *Topic) {
+		addChild(x.topicsByDevice, t.Device, k, compareID)
+		remeasure(s.devices, t.Device)
+	}
+	s.topics.onRemove = func(k ID, t *Topic) {
+		removeChild(x.topicsByDevice, t.Device, k, compareID)
+		remeasure(s.devices, t.Device)
+	}
+	s.ownershipLinks.onAdd = func(k linkKey, _ *Link) { remeasure(s.ownershipLinks, linkKey{k.device, k.hop - linksKept}) }
+	s.ownershipLinks.onRemove = s.ownershipLinks.onAdd
+	s.budget.onRemove = func(uint8, *budgetRecord) { s.detachMeter() }
 	s.services.onAdd = func(k ID, _ *Service) { addChild(x.servicesBySite, ServiceSite(k), k, compareID) }
 	s.services.onRemove = func(k ID, _ *Service) { removeChild(x.servicesBySite, ServiceSite(k), k, compareID) }
 	s.anchors.onAdd = func(k anchorKey, _ *Anchor) { addChild(x.anchoredSlots, k.site, k.slot, cmp.Compare[uint64]) }
@@ -140,7 +149,11 @@ func (x *index) attach(s *State) {
 	s.beacons.onRemove = func(k uint32, _ *Beacon) { x.beaconEpochs = removeSorted(x.beaconEpochs, k) }
 	s.validatorSeats.onAdd = func(k uint16, _ *Seat) { x.seatedReplicas = insertSorted(x.seatedReplicas, k) }
 	s.validatorSeats.onRemove = func(k uint16, _ *Seat) { x.seatedReplicas = removeSorted(x.seatedReplicas, k) }
-	s.expiryEntries.onAdd = func(k expiryKey, _ *struct{}) { x.expiryQueue.Load(k) }
+	s.expiryEntries.onAdd = func(k expiryKey, _ *struct{}) {
+		if k.kind&retiredFlag == 0 {
+			x.expiryQueue.Load(k)
+		}
+	}
 	s.expiryEntries.onRemove = func(k expiryKey, _ *struct{}) { x.expiryQueue.Delete(k) }
 	x.attachTier2(s)
 }

@@ -154,7 +154,7 @@ func (s *State) endInsurancePolicy(id ID, reading uint64) {
 	}
 	v := s.insurancePolicies.replace(id, next)
 	s.unlockFunds(v.Insurer, PotCovers, v.Sum, v.Insured, payout)
-	s.rescheduleExpiry(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireCover, id)
+	s.scheduleTier2Pruning(&v.Due, ExpireCover, id)
 }
 
 // onPolicyDeadline handles a policy's entry in the expiry queue: it ends a closing policy, or prunes an ended one.

@@ -141,6 +141,14 @@ func (c *invariantChecker) addAmount(to *uint64, amount uint64) {
 	*to = total
 }
 
+// checkScheduled checks that a tier 2 object has an entry in the expiry table. The entry may be retired only if the
+// object has ended.
+func (c *invariantChecker) checkScheduled(hasEnded bool, deadline uint64, kind ExpiryKind, id ID) {
+	if !hasEnded || c.s.expiryEntries.get(expiryKey{deadline, kind | retiredFlag, id}) == nil {
+		c.checkQueued(deadline, kind, id)
+	}
+}
+
 // checkQueued checks that the expiry queue contains the given entry.
 func (c *invariantChecker) checkQueued(deadline uint64, kind ExpiryKind, id ID) {
 	if c.s.expiryEntries.get(expiryKey{deadline, kind, id}) == nil {
@@ -303,7 +311,8 @@ func (c *invariantChecker) checkDevices() {
 			c.fail("device %x has auction %x live, which does not exist", id, d.LiveAuction)
 		}
 		chain = Ownership{Chain: s.registrationChainID(id, d), Device: id, OEM: d.OEM, Links: chain.Links[:0]}
-		for hop := range d.Hops {
+		chain.Pruned = s.prunedLinks(id, d)
+		for hop := chain.Pruned; hop < d.Hops; hop++ {
 			l := s.ownershipLinks.get(linkKey{id, hop})
 			if l == nil {
 				c.fail("ownership: device %x lacks hop %d of %d", id, hop, d.Hops)

@@ -27,7 +27,7 @@ func (c *invariantChecker) checkTier2() {
 	c.checkSlots()
 	c.checkInsurancePolicies()
 	for k := range s.expiryEntries.rows {
-		if due, isTier2 := s.deadlineOf(k.kind, k.id); isTier2 && due != k.deadline {
+		if due, isTier2 := s.deadlineOf(k.kind&^retiredFlag, k.id); isTier2 && due != k.deadline {
 			c.fail("deadlines: the queue has %d for %x at %d, which is due at %d", k.kind, k.id, k.deadline, due)
 		}
 	}
@@ -107,7 +107,7 @@ func (c *invariantChecker) checkShipments() {
 		v, want := &r.val, uint64(0)
 		c.requireAccount(v.Buyer, "shipment")
 		c.requireAccount(v.Consignee, "shipment")
-		c.checkQueued(v.Due, ExpirePurchaseOrder, id)
+		c.checkScheduled(v.State != ShipmentLocked, v.Due, ExpirePurchaseOrder, id)
 		parcel := c.s.parcels.get(id)
 		if v.Shipper != 0 || v.State == ShipmentDelivered || v.State == ShipmentLocked && parcel != nil && parcel.Receiver != 0 {
 			c.requireAccount(v.Shipper, "shipment")
@@ -133,7 +133,7 @@ func (c *invariantChecker) checkSessions() {
 		c.requireAccount(v.Driver, "session")
 		c.requireAccount(v.Operator, "session")
 		c.requireDevice(v.Station, "session")
-		c.checkQueued(v.Due, ExpireSession, id)
+		c.checkScheduled(v.State >= SessionClosed, v.Due, ExpireSession, id)
 		if v.State < SessionClosed {
 			c.countOpenObject(v.Driver, "session")
 			c.addAmount(&c.pots[PotSessions], v.MaxCost)
@@ -155,7 +155,7 @@ func (c *invariantChecker) checkSlots() {
 	for id, r := range allRows(s.slots) {
 		v := &r.val
 		c.requireAccount(v.Operator, "slot")
-		c.checkQueued(v.Due, ExpireSlot, id)
+		c.checkScheduled(v.State == SlotArchived, v.Due, ExpireSlot, id)
 		if v.State != SlotArchived && len(s.index.tradersBySlot[id]) != int(v.Traders) || v.State != SlotOpened && s.Now() < v.Gate {
 			c.fail("energy: slot %x in state %d with its gate at %d counts %d traders and has %d", id, v.State, v.Gate, v.Traders, len(s.index.tradersBySlot[id]))
 		}
@@ -230,7 +230,7 @@ func (c *invariantChecker) checkInsurancePolicies() {
 			c.checkQueued(v.PaidUntil, ExpireCover, id)
 		}
 		if v.State != CoverOpened {
-			c.checkQueued(v.Due, ExpireCover, id)
+			c.checkScheduled(!v.isLive(), v.Due, ExpireCover, id)
 		}
 		if (v.State == CoverPaidOut) != (v.Reading != 0) || v.State == CoverClosed && c.s.Now() < v.PaidUntil {
 			c.fail("covers: cover %x is in state %d by reading %d, and paid until %d", id, v.State, v.Reading, v.PaidUntil)

@@ -58,6 +58,55 @@ func TestTheModelAgrees(t *testing.T) {
 	}
 }
 
+var budgetSeedCount = flag.Int("market.budget", testenv.Size(2, 8), "seeds for each case in TestTheModelAgreesOnTheBudget")
+
+// The model counts all objects again after every operation, so it also checks the marketplace's incremental count.
+func TestTheModelAgreesOnTheBudget(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
+	}
+	type change struct {
+		at    int
+		key   market.Param
+		value uint64
+	}
+	for name, changes := range map[string][]change{
+		"tight":            {{0, market.StateBudget, 100_000}, {0, market.MinRetain, 300}},
+		"short retentions": {{0, market.StateBudget, 70_000}, {0, market.MinRetain, 1}, {0, market.TRetain, 3000}},
+		"started later": {
+			{0, market.MinRetain, 2000}, {200, market.TRetain, 90_000}, {500, market.StateBudget, 120_000},
+			{1200, market.TRetain, 5000}, {1300, market.ReadingsKept, 9}, {1400, market.StateBudget, 66_000},
+		},
+	} {
+		for seed := range uint64(*budgetSeedCount) {
+			t.Run(fmt.Sprintf("%s, seed %d", name, seed), func(t *testing.T) {
+				t.Parallel()
+				g := market.ChanceGenesis(market.MaxRules())
+				for _, c := range changes {
+					if c.at == 0 {
+						g.Params = append(g.Params, market.GenesisParam{Key: c.key, Value: c.value})
+					}
+				}
+				judge, err := marketmodel.NewJudge(g)
+				require.NoError(t, err)
+				w, rejected := market.NewChance(t, 2000+seed, 0, judge.State), 0
+				for i := 1; i <= 2500; i++ {
+					op := w.Next()
+					if at := slices.IndexFunc(changes, func(c change) bool { return c.at == i }); at >= 0 {
+						op = w.SetParam(changes[at].key, changes[at].value)
+					}
+					if code := market.CodeOf(judge.Apply(op, w.Verify)); code == market.ErrStateFull || code == market.ErrShareFull {
+						rejected++
+					}
+					judge.Release(judge.Version())
+					require.NoError(t, judge.Err())
+				}
+				require.NotZero(t, rejected)
+			})
+		}
+	}
+}
+
 // The handwritten cases are compared with the model too, because they reach durations and limits that random
 // transactions do not.
 func TestTheModelAgreesOnRuleCases(t *testing.T) {

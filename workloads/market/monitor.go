@@ -213,6 +213,9 @@ func (m *Monitor) checkChannels(_ *State, old *Monitor) error {
 // seller's grants.
 func (m *Monitor) checkGrants(s *State, old *Monitor) error {
 	for k, end := range old.grantEnds {
+		if _, exists := m.grantEnds[k]; !exists && s.hasBudget() && end <= m.now {
+			continue // pruned
+		}
 		before := old.owners[k.object]
 		sold := s.usesRulesV5() && k.party == before.owner && m.owners[k.object] != before
 		if sold && m.grantEnds[k] != min(end, m.now) {

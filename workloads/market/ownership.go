@@ -10,13 +10,20 @@ type Ownership struct {
 	Device ID
 	OEM    uint64
 	Links  []Link
+	// Pruned is the number of transfers before Links that a ledger with a state budget has deleted.
+	Pruned uint32 `json:",omitempty"`
 }
 
 // Verify walks the chain from the OEM to the current owner, and returns the chain's head and that owner. An error names
-// the first invalid hop.
+// the first invalid hop. If transfers are pruned, it starts from the result of the first remaining transfer.
 func (o *Ownership) Verify() (head Hash, owner uint64, err error) {
 	head, owner = LinkGenesis(o.Chain, o.Device, o.OEM), o.OEM
-	for hop, l := range o.Links {
+	for i, l := range o.Links {
+		if i == 0 && o.Pruned > 0 {
+			head, owner = l.Hash, l.To
+			continue
+		}
+		hop := int(o.Pruned) + i
 		if l.From != owner {
 			return head, owner, fmt.Errorf("ownership chain of device %x: hop %d is sold by %d, the owner is %d", o.Device, hop, l.From, owner)
 		}
@@ -34,4 +41,7 @@ func (o *Ownership) encodeOrDecode(c *codec) {
 	c.id(&o.Device)
 	c.u64(&o.OEM)
 	list(c, &o.Links, 1<<16-1, 64, func(c *codec, l *Link) { l.encodeOrDecode(c) })
+	pruned := uint64(o.Pruned)
+	c.optionalV5Fields(&pruned)
+	setIfDecoding(c, &o.Pruned, uint32(pruned))
 }

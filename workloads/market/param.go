@@ -112,10 +112,19 @@ const (
 	MaxTickMS Param = EscrowMS + 1 + iota
 	// IdleTickMS bounds ClockTick.IdleMS.
 	IdleTickMS
-	lastParam = IdleTickMS
 )
 
-const maxRulesVersion = bundleRulesVersion
+// Parameters of version 8 of the rules.
+const (
+	// StateBudget bounds the state, in bytes that approximate its memory. It is 0 if the ledger has no budget, and only a
+	// genesis can set it to 0.
+	StateBudget Param = IdleTickMS + 1 + iota
+	// MinRetain is the time after an object's end in which the object is not pruned to make room.
+	MinRetain
+	lastParam = MinRetain
+)
+
+const maxRulesVersion = budgetRulesVersion
 
 // MaxRules returns the highest version of the rules that this release supports.
 func MaxRules() uint8 { return maxRulesVersion }
@@ -191,6 +200,8 @@ var paramTable = []paramRow{
 	{EscrowMS, "escrow_ms", 90 * dayMS, 1, math.MaxUint64},
 	{MaxTickMS, "max_tick_ms", 2000, 0, math.MaxUint64},
 	{IdleTickMS, "idle_tick_ms", 0, 0, math.MaxUint64},
+	{StateBudget, "state_budget", 0, 0, math.MaxUint64},
+	{MinRetain, "min_retain_ms", 15 * minuteMS, 1, math.MaxUint64},
 }
 
 // Params returns the parameter keys of all versions of the rules, in ascending order.
@@ -215,6 +226,8 @@ func (p Param) row() *paramRow {
 // Since returns the version of the rules that introduced the parameter.
 func (p Param) Since() uint64 {
 	switch {
+	case p >= StateBudget:
+		return budgetRulesVersion
 	case p > EscrowMS:
 		return rulesV6
 	case p >= HoldPrice:
@@ -268,6 +281,9 @@ func (p Param) Check(v uint64) error {
 	}
 	if v < r.min || v > r.max {
 		return fmt.Errorf("parameter %s = %d, allowed %d to %d", r.name, v, r.min, r.max)
+	}
+	if p == StateBudget && v != 0 && v < minStateBudget {
+		return fmt.Errorf("parameter %s = %d, but it counts bytes and must be at least %d", r.name, v, minStateBudget)
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import "slices"
 //   - all but the latest verdicts of a service;
 //   - ended services and anchors, after the retention period.
 //
-// No payment depends on a pruned row.
+// No payment depends on a pruned row. A ledger with a budget prunes more; see history.go.
 
 const (
 	// bidRetentionMS is how long bids are retained after their auction, so that offline bidders can learn the outcome.
@@ -38,7 +38,7 @@ func (s *State) scheduleAuctionPruning(id ID, a *Auction) {
 	if s.isPruningEnabled() && a.Bids > 0 {
 		wait = min(wait, bidRetentionMS)
 	}
-	s.scheduleExpiry(addSat(s.Now(), wait), ExpirePrune, id)
+	s.schedulePruning(id, addSat(s.Now(), wait))
 }
 
 // pruneAuction deletes an auction's bids, and the auction itself once its retention period has ended.
@@ -67,11 +67,15 @@ func (s *State) pruneEpochs(id ID, epoch, from, judged uint32) {
 // scheduleServicePruning schedules an ended service for pruning after the retention period, but not before all its
 // providers' stakes are unlocked.
 func (s *State) scheduleServicePruning(id ID) {
-	at := addSat(s.Now(), s.param(TRetain))
+	s.schedulePruning(id, max(addSat(s.Now(), s.param(TRetain)), s.lastOfferRemoval(id)))
+}
+
+// lastOfferRemoval returns when the last offer for an ended service is deleted, or 0 if the service has no offers.
+func (s *State) lastOfferRemoval(id ID) (at uint64) {
 	for _, acc := range s.index.providersByService[id] {
 		at = max(at, s.offerRemovalTime(id, s.offers.get(partyKey{id, acc})))
 	}
-	s.scheduleExpiry(at, ExpirePrune, id)
+	return at
 }
 
 // pruneService deletes a service, its anchors, its remaining verdicts, and the genesis panels of epochs that never ran.
@@ -110,7 +114,12 @@ func (s *State) pruneAnchors(site uint32) (more bool) {
 // hasPrunableAnchor reports whether the site's oldest anchor, if any, is no longer needed.
 func (s *State) hasPrunableAnchor(site uint32) bool {
 	slots := s.index.anchoredSlots[site]
-	if len(slots) == 0 || addSat(s.anchors.get(anchorKey{site, slots[0]}).Time, s.param(TRetain)) > s.Now() {
+	if len(slots) == 0 {
+		return false
+	}
+	// With a budget, a gateway's anchor is history, and a provider's anchor stays only as long as its epoch's verdict.
+	switch a := s.anchors.get(anchorKey{site, slots[0]}); {
+	case s.hasBudget() && s.isGatewayAnchor(site, a), !s.hasBudget() && addSat(a.Time, s.param(TRetain)) > s.Now():
 		return false
 	}
 	return !slices.ContainsFunc(s.index.servicesBySite[site], func(id ID) bool {

@@ -519,8 +519,9 @@ func (s *State) OwnerChain(device ID) Ownership {
 		return o
 	}
 	o.Chain, o.OEM = s.registrationChainID(device, d), d.OEM
-	for hop := range min(d.Hops, 1<<16-1) {
-		o.Links = append(o.Links, *s.ownershipLinks.get(linkKey{device, hop}))
+	o.Pruned = s.prunedLinks(device, d)
+	for i := range min(d.Hops-o.Pruned, 1<<16-1) {
+		o.Links = append(o.Links, *s.ownershipLinks.get(linkKey{device, o.Pruned + i}))
 	}
 	return o
 }

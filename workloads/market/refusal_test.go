@@ -692,7 +692,9 @@ func testRefusals(t testing.TB) {
 		return
 	}
 	for _, typ := range Types() {
-		want := append([]Code{OK}, typ.Refusals()...)
+		want := slices.DeleteFunc(append([]Code{OK}, typ.Refusals()...), func(c Code) bool {
+			return c == ErrStateFull || c == ErrShareFull // see TestFullLedgerRejectsOnlyNewRows
+		})
 		got := slices.Clone(have[typ])
 		slices.Sort(want)
 		slices.Sort(got)

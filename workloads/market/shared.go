@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/app/usage"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -74,6 +75,11 @@ func (x *sharedExecution) queryClock(n *historyNode, q []byte) []byte {
 
 // Audit implements protocols.Auditor.
 func (r *sharedReplica) Audit() error { return r.exec.checkOut(r.current()).Audit() }
+
+// MeasureState is like [State.MeasureState], for the replica's current state.
+func (r *sharedReplica) MeasureState() usage.Report {
+	return r.exec.checkOut(r.current()).MeasureState()
+}
 
 // CoalescesBlocks is like [State.CoalescesBlocks], for the replica's current state.
 func (r *sharedReplica) CoalescesBlocks() bool {

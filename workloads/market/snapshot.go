@@ -20,7 +20,7 @@ const snapshotMagic = "BFTMKT/snap/v1"
 // Snapshot implements protocols.Application. A snapshot consists of:
 //   - snapshotMagic, the genesis digest and the number of applied operations
 //   - every table of the current rules, each as a row count and the rows by ascending key
-//   - the tables for the committee, bundles and the federation, if they are in use
+//   - the tables for the committee, bundles, the federation and the budget, if they are in use
 //   - the root
 //
 // If w is a replica's writer, w receives no bytes, but an immutable view of the state that is encoded later. Snapshot
@@ -97,6 +97,7 @@ func (s *State) restore(r io.Reader) error {
 	if version > maxVersion {
 		return fmt.Errorf("version %d, at most 2^50", version)
 	}
+	s.detachMeter()
 	for _, t := range s.tables {
 		t.clear()
 	}
@@ -121,6 +122,9 @@ func (s *State) restore(r io.Reader) error {
 	}
 	for _, t := range s.tables {
 		t.trim()
+	}
+	if invalid == nil && s.hasBudget() {
+		s.currentMeter() // count now, so that the next operation does not wait for it
 	}
 	return invalid
 }

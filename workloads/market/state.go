@@ -109,10 +109,12 @@ type State struct {
 	bundledTxCount *table[uint8, uint64]
 	peers          *table[federation.Pair, federation.Peer]
 	packets        *table[federation.RowKey, federation.Row]
+	budget         *table[uint8, budgetRecord]
 
 	committee *Committee // set by the host; not part of the replicated state
 
 	index index
+	meter *meter // nil until the budget needs it
 	tree  *merkle.Tree
 	// A state copied from a Template uses sharedTree instead of its own tree. root is then the last computed root.
 	sharedTree *sharedTree
@@ -130,6 +132,8 @@ type State struct {
 	resultBody    []byte // the current transaction's result, without the code
 	createdID     ID     // the id in resultBody, if any
 	verify        protocols.Verify
+	// usesReservedRoom is set by a handler whose new rows fit into room that an open object has reserved.
+	usesReservedRoom bool
 }
 
 // config holds the immutable settings from the genesis.
@@ -193,7 +197,10 @@ func newState(cfg config) *State {
 	s.pots = newTable(s, 0x15, func(c *codec, k *Pot) { encodeOrDecodePot(c, k) }, func(c *codec, v *uint64) { c.u64(v) })
 	s.expiryEntries = newTable(s, 0x16, func(c *codec, k *expiryKey) {
 		c.u64(&k.deadline)
-		enum8(c, &k.kind, ExpireAuctionClose, ExpireCover)
+		enum8(c, &k.kind, ExpireAuctionClose, ExpireCover|retiredFlag)
+		if !c.isEncoding && !k.kind.isValid() {
+			c.fail()
+		}
 		c.id(&k.id)
 	}, nothing)
 	s.beaconShares = newTable(s, 0x17, func(c *codec, k *uint16) { c.u16(k) },
@@ -236,18 +243,20 @@ func newState(cfg config) *State {
 	// Since version 7.
 	s.bundledTxCount = newTable(s, 0x1F, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, u64Key)
 	s.addFederationTables()
+	// Since version 8.
+	s.budget = newTable(s, 0x21, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, func(c *codec, v *budgetRecord) { v.encodeOrDecode(c) })
 	s.index.attach(s)
 	return s
 }
 
-// tableCountV1 and tableCountV2 are the numbers of tables under versions 1 and 2 of the rules. Five optional tables
-// come last and start empty. The first Committee fills the first two, the first bundle fills the third, and the last
-// two are used after a SiteOpen.
+// tableCountV1 and tableCountV2 are the numbers of tables under versions 1 and 2 of the rules. Six optional tables
+// come last and start empty. The first Committee fills the first two, and the first bundle fills the third. The next two
+// are used after a SiteOpen, and the last with a budget.
 const (
 	tableCountV1        = 24
 	tableCountV2        = 25
 	committeeTableCount = 2
-	optionalTableCount  = committeeTableCount + 3
+	optionalTableCount  = committeeTableCount + 4
 )
 
 // requiredTables returns the tables that every snapshot has under the current rules. Tables of later versions are empty
@@ -266,8 +275,10 @@ func (s *State) requiredTables() []anyTable {
 func (s *State) optionalTablesInUse() []anyTable {
 	all := s.tables[len(s.tables)-optionalTableCount:]
 	switch {
-	case len(s.index.peers) > 0:
+	case s.hasBudget():
 		return all
+	case len(s.index.peers) > 0:
+		return all[:committeeTableCount+3]
 	case s.bundledTxCount.get(0) != nil:
 		return all[:committeeTableCount+1]
 	case s.Seated():

@@ -51,8 +51,19 @@ func (s *State) epcisAnchor(p *EpcisAnchor) Code {
 	s.events.put(partyKey{id, v.Events}, e)
 	v.Head = NextEvent(v.Head, id, &e)
 	v.Events++
+	escrow := s.escrowOf(id)
 	s.applyEventToEscrow(id, &e)
+	s.usesReservedRoom = escrow.hasRoomForEvent(s.escrowOf(id), v, &e)
 	return OK
+}
+
+// hasRoomForEvent reports whether an escrow has reserved room for a new event of its parcel. It has room for the three
+// events that decide the payment, and for changes of custody while the parcel has few events. The argument "after" is
+// the escrow after the event. Both escrows are zero unless they are locked.
+func (v *Shipment) hasRoomForEvent(after Shipment, parcel *Parcel, e *ParcelEvent) bool {
+	decidesPayment := after.State != v.State || after.Shipper != v.Shipper || v.Excursions == 0 && after.Excursions > 0
+	changesCustody := e.BizStep == Commissioning || e.BizStep == Shipping || e.BizStep == Receiving
+	return v.State == ShipmentLocked && (decidesPayment || changesCustody && parcel.Events-parcel.Kept <= escrowEvents)
 }
 
 // mayRecordEvent reports whether the sender may record this event. A parcel in transit accepts another shipping event,
@@ -158,7 +169,7 @@ func (s *State) endShipment(id ID, state ShipmentState, toShipper uint64) {
 	s.debitPot(PotShipments, forfeit)
 	s.creditPot(Kitty, forfeit)
 	s.unlockFunds(v.Buyer, PotShipments, v.Amount+v.Deposit-forfeit, v.Shipper, toShipper)
-	s.rescheduleExpiry(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpirePurchaseOrder, id)
+	s.scheduleTier2Pruning(&v.Due, ExpirePurchaseOrder, id)
 }
 
 // onShipmentDeadline handles an escrow's entry in the expiry queue: it refunds the escrow at its deadline, or prunes it
@@ -181,14 +192,24 @@ func (s *State) pruneParcelEvents(id ID) {
 		return
 	}
 	for n := 0; v.Kept < v.Events; n++ {
-		k := partyKey{id, v.Kept}
-		e := s.events.get(k)
+		e := s.events.get(partyKey{id, v.Kept})
 		if at := addSat(e.Time, s.param(TRetain)); at > s.Now() || n == eventPruneBatchSize {
 			s.rescheduleExpiry(&v.Due, max(at, addSat(s.Now(), 1)), ExpireParcel, id)
 			return
 		}
-		v.Before = NextEvent(v.Before, id, e)
-		v.Kept++
-		s.events.del(k)
+		s.pruneOldestEvent(id)
 	}
+}
+
+// pruneOldestEvent deletes a parcel's oldest event. A ledger with a budget retires the parcel with its last event.
+func (s *State) pruneOldestEvent(id ID) {
+	v := s.parcels.mut(id)
+	k := partyKey{id, v.Kept}
+	e := s.events.get(k)
+	v.Before = NextEvent(v.Before, id, e)
+	v.Kept++
+	if v.Kept == v.Events && s.hasBudget() {
+		s.rescheduleExpiry(&v.Due, e.Time, ExpireParcel|retiredFlag, id)
+	}
+	s.events.del(k)
 }

@@ -36,6 +36,7 @@ type table[K comparable, V any] struct {
 	// be nil.
 	onAdd    func(K, *V)
 	onRemove func(K, *V)
+	meter    *tableMeter // nil unless the rows count against a budget
 
 	// The methods of the table's tableStore.
 	mut          func(K) *V
@@ -111,11 +112,15 @@ func allRows[K comparable, V any](t *table[K, V]) iter.Seq2[K, *row[K, V]] {
 	}
 }
 
-// writableRow returns the row in a slot for modification. It first lets the open snapshot views copy the row.
+// writableRow returns the row in a slot for modification. It first lets the open snapshot views copy the row, and tells
+// the meter.
 func writableRow[K comparable, V any](t *table[K, V], slot uint32) *row[K, V] {
 	r := &t.blocks[slot/rowsPerBlock][slot%rowsPerBlock]
 	if len(t.views) > 0 {
 		t.views = saveInViews(t.views, slot)
+	}
+	if t.meter != nil {
+		t.meter.stale = append(t.meter.stale, slot)
 	}
 	return r
 }

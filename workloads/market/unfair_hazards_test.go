@@ -16,7 +16,38 @@ const (
 	federatedLedgers                                      // the ledger is a site of a federation
 	smallStreamWindows                                    // a few payments fill a stream between ledgers
 	allHazards              = 1<<iota - 1
+	// With fullBudget, the state is above its budget, and every tick prunes all history. There is room only for the
+	// transactions that open something.
+	fullBudget = allHazards + 1
 )
+
+// withFullBudget adds so many accounts that they alone exceed the smallest budget.
+func withFullBudget(g *Genesis) {
+	g.Params = append(g.Params, GenesisParam{StateBudget, minStateBudget}, GenesisParam{MinRetain, 1})
+	for i := range uint64(minStateBudget / accountBytes) {
+		g.Accounts = append(g.Accounts, GenesisAccount{ID: 700 + i, Key: numberedKey(700 + i)})
+	}
+}
+
+// lendRoom raises a full budget until the result is called.
+func (x *trial) lendRoom() (restore func()) {
+	if x.hazards&fullBudget == 0 {
+		return func() {}
+	}
+	x.s.params.put(paramKey{StateBudget, 0}, 1<<30)
+	return func() { x.s.params.put(paramKey{StateBudget, 0}, minStateBudget) }
+}
+
+// opensSomething reports whether an honest party that sends p has no claim to room.
+func (x *trial) opensSomething(p Payload) bool {
+	switch p := p.(type) {
+	case *EpcisAnchor:
+		return x.s.escrowOf(p.Parent).State != ShipmentLocked
+	case *AnchorReadings:
+		return len(x.s.index.servicesBySite[p.Site]) == 0
+	}
+	return rules[p.Type()].addsRows
+}
 
 // outageMarginMS is how far ledger time still advances during an outage, which at first looks like a slow tick. Honest
 // parties therefore act at least this long before a deadline.
@@ -33,7 +64,10 @@ func (x *trial) maybeInjectOutage() {
 }
 
 // sendAsStranger sends a transaction from the first adversarial account, and reports whether it succeeded.
-func (x *trial) sendAsStranger(p Payload) bool { return x.strangers.send(firstStranger, p) == OK }
+func (x *trial) sendAsStranger(p Payload) bool {
+	defer x.lendRoom()()
+	return x.strangers.send(firstStranger, p) == OK
+}
 
 // Bob bids for an attacker's device. He must get either access for the full term or his money back.
 func (x *trial) playDishonestSeller() {

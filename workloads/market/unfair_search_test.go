@@ -57,6 +57,9 @@ func (x *trial) zeroBeforeV5(v uint64) uint64 {
 func (x *trial) send(name string, p Payload, co ...Signer) Code {
 	op, err := Sign(x.scheme, x.envelope(name), p, append(co, x.signer(name, RoleSender))...)
 	require.NoError(x.t, err)
+	if x.opensSomething(p) {
+		defer x.lendRoom()()
+	}
 	x.lastResult = x.s.Apply(op, x.verify)
 	return CodeOf(x.lastResult)
 }
@@ -75,6 +78,9 @@ func (x *trial) mustSucceed(name string, p Payload, co ...Signer) {
 }
 
 func (x *trial) runAdversary() {
+	if x.hazards&fullBudget != 0 && x.strangers.IntN(2) == 0 {
+		defer x.lendRoom()()
+	}
 	for range x.strangers.IntN(x.strangers.maxBurstTxs + 1) {
 		typ := drawOne(x.strangers, x.strangers.types...)
 		gift := typ == TypeTransfer || typ == TypeAccessBuy || typ == TypeChannelClaim && len(x.strangers.promises) == 0
@@ -175,6 +181,9 @@ func newTrial(t testing.TB, h adverseConditions, gang *adversary, setup func(*Ge
 		if setup != nil {
 			setup(g)
 		}
+		if h&fullBudget != 0 {
+			withFullBudget(g)
+		}
 	})
 	gang.kit = k
 	x := &trial{kit: k, strangers: gang, hazards: h, minWealth: make(map[uint64]int64)}
@@ -202,13 +211,22 @@ func (x *trial) finish() {
 
 func TestStrangersCannotCauseUnfairOutcomes(t *testing.T) {
 	t.Parallel()
+	searchForUnfairOutcomes(t, allHazards)
+}
+
+func TestStrangersCannotCauseUnfairOutcomesWithAFullBudget(t *testing.T) {
+	t.Parallel()
+	searchForUnfairOutcomes(t, allHazards|fullBudget)
+}
+
+func searchForUnfairOutcomes(t *testing.T, h adverseConditions) {
 	accepted, total, seed := make(map[Type]int), 0, uint64(0)
 	ended := make(map[federation.Outcome]int)
 	for ; total < testenv.Size(10_000, *unfairTransactions); seed++ {
-		x := runTrial(t, maxRulesVersion, allHazards, seed)
+		x := runTrial(t, maxRulesVersion, h, seed)
 		if len(x.findings) > 0 {
 			t.Fatalf("seed %d, story %s: %s, after these transactions of strangers:\n%s",
-				seed, storyFor(allHazards, seed).name, x.findings, x.strangers)
+				seed, storyFor(h, seed).name, x.findings, x.strangers)
 		}
 		for _, p := range x.strangers.accepted {
 			accepted[p.Type()]++

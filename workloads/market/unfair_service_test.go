@@ -2,7 +2,10 @@
 
 package market
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // serviceTrial is a trial with one service. It tracks the active provider over time, to check the ledger's payments
 // independently.
@@ -103,9 +106,9 @@ func (v *serviceTrial) play(providers ...string) {
 			v.join(name, &VoterEnrol{v.id})
 		}
 	}
-	v.advance(v.s.services.get(v.id).NextEdge)
+	v.advance(v.row().NextEdge)
 	failures := 0
-	for epoch := uint32(0); v.s.services.get(v.id).State == ServiceActive; epoch++ {
+	for epoch := uint32(0); v.row().State == ServiceActive; epoch++ {
 		if v.playEpoch(epoch) == accountNamed("p2") {
 			failures++
 		}
@@ -113,10 +116,15 @@ func (v *serviceTrial) play(providers ...string) {
 	}
 }
 
+// row returns the service. A ledger with a full budget prunes it at once if a dishonest client ends it.
+func (v *serviceTrial) row() *Service {
+	return cmp.Or(v.s.services.get(v.id), &Service{State: ServiceEnded, Notice: true})
+}
+
 // join sends an offer or an enrolment. The transaction must succeed, unless a dishonest client has given notice.
 func (v *serviceTrial) join(name string, p Payload) {
 	v.check(v.sendAfterStrangers(name, p) == OK ||
-		v.client == "" && v.s.services.get(v.id).Notice, p.Type().String()+" was hindered")
+		v.client == "" && v.row().Notice, p.Type().String()+" was hindered")
 }
 
 // offer sends the named provider's offer with the minimum stake, as the command "portal provide" does.
@@ -134,7 +142,7 @@ func (v *serviceTrial) offer(name string) {
 
 // trackActiveProvider records a change of the provider.
 func (v *serviceTrial) trackActiveProvider() {
-	if active := v.s.services.get(v.id).Active; active != v.activeProvider {
+	if active := v.row().Active; active != v.activeProvider {
 		v.activeProvider, v.activeSince = active, v.s.Now()
 	}
 }
@@ -144,7 +152,7 @@ func (v *serviceTrial) playEpoch(epoch uint32) uint64 {
 	v.trackActiveProvider()
 	v.runAdversary()
 	length := uint64(v.post.EpochMS)
-	end := v.s.services.get(v.id).Start + uint64(epoch+1)*length
+	end := v.row().Start + uint64(epoch+1)*length
 	provider, served := v.activeProvider, min(end-min(v.activeSince, end), length)
 	v.advance(end)
 	v.trackActiveProvider()

@@ -115,7 +115,7 @@ func (x *trial) playAuction() {
 // offerTopic offers a data topic of the adversary's device for sale.
 func (x *trial) offerTopic() (device, topic ID) {
 	device = x.deviceID("theirs")
-	require.Equal(x.t, OK, x.strangers.send(firstStranger, &TopicPut{Device: device, Kind: Live, UnitPrice: 500, UnitMS: hourMS}))
+	require.True(x.t, x.sendAsStranger(&TopicPut{Device: device, Kind: Live, UnitPrice: 500, UnitMS: hourMS}))
 	return device, TopicID(kitChain, device, Hash{})
 }
 

@@ -414,7 +414,9 @@ func (s *State) attestedVerdict(p *AttestedVerdict) Code {
 	if code != OK {
 		return code
 	}
-	s.enclaveCounters.put(p.Enclave, p.Counter)
+	if s.enclaveCounters.get(p.Enclave) != nil || s.hasRoomForEnclave() {
+		s.enclaveCounters.put(p.Enclave, p.Counter)
+	}
 	s.settleByReport(p.Service, p.Epoch, p.DelayMS,
 		epochOutcome{verdict, p.QBucket, sha256.Sum256(p.enclaveMessage()), p.Cause, false})
 	return OK

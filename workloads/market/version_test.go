@@ -89,7 +89,7 @@ func TestRulesOfGenesis(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, zero.Root(), one.Root())
 	for want, edit := range map[string]func(*Genesis){
-		"must be 1 to 7":     func(g *Genesis) { g.Rules = maxRulesVersion + 1 },
+		"must be 1 to 8":     func(g *Genesis) { g.Rules = maxRulesVersion + 1 },
 		"set Rules instead":  withParam(RulesVersion, 2),
 		"rules of version 2": withParam(ReadingsKept, 2),
 		"allowed 0 to 128":   func(g *Genesis) { g.Rules = 2; withParam(ReadingsKept, 129)(g) },

@@ -252,6 +252,7 @@ var tunableParams = []market.Param{
 	market.BeaconEpoch, market.MarketFeeBps, market.NoRevealBps, market.BondOwnerBps, market.Cascade, market.GrantTerm,
 	market.SlashBps, market.RepInit, market.RepGainDivisor, market.RepLossThirds, market.KittyBps, market.KittyMin,
 	market.DefaultHystBps, market.CooldownEpochs, market.SampleC, market.StakeRef, market.TUnbond, market.TRetain, market.QMode,
+	market.StateBudget, market.MinRetain,
 }
 
 // Tunable returns the parameters of the marketplace that Config.Params may set.

@@ -129,7 +129,8 @@ func (l *Ledger) paramSet(p *market.ParamSet) market.Code {
 		return market.ErrPastHeight
 	case p.Key.Check(p.Value) != nil, p.Key == market.RulesVersion, p.Key == market.Tier && p.Value == 1,
 		p.Key > market.RulesVersion && l.rulesVersion < 2, p.Key >= market.Tier && l.rulesVersion < 4,
-		p.Key >= market.HoldPrice && !l.hasRulesVersion5(), p.Key > market.EscrowMS && l.rulesVersion < 6:
+		p.Key >= market.HoldPrice && !l.hasRulesVersion5(), p.Key > market.EscrowMS && l.rulesVersion < 6,
+		p.Key >= market.StateBudget && l.rulesVersion < 8, p.Key == market.StateBudget && p.Value == 0:
 		return market.ErrLimit
 	}
 	// if two settings have the same position, the later setting wins
@@ -286,5 +287,5 @@ func (l *Ledger) settleChannel(c *channel, earned uint64) {
 	l.accounts[cmp.Or(c.payeeDeviceOwner, c.payee)].balance += earned
 	l.accounts[c.payer].balance += c.deposit - earned
 	c.deposit, c.state = 0, market.ChannelClosed
-	l.scheduleExpiry(l.pruneTime(), market.ExpirePrune, c.id)
+	l.schedulePruning(l.pruneTime(), market.ExpirePrune, c.id)
 }

@@ -546,7 +546,7 @@ func (l *Ledger) finishAuction(a *auction, phase market.Phase) {
 	if l.rulesVersion > 2 && len(a.bids) > 0 {
 		wait = min(wait, bidRetentionMS)
 	}
-	l.scheduleExpiry(satAdd(l.now, wait), market.ExpirePrune, a.id)
+	l.schedulePruning(satAdd(l.now, wait), market.ExpirePrune, a.id)
 }
 
 // bidRetentionMS is how long the bids of a finished auction are kept, from version 3 of the rules.

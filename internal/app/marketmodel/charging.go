@@ -205,5 +205,10 @@ func (l *Ledger) endSession(s *session, state market.SessionState) {
 	}
 	l.accounts[s.operator].balance += cost
 	l.accounts[s.driver].balance += s.maxCost - cost
-	l.setSessionState(s, state, l.pruneTime())
+	l.cancelExpiry(s.deadline, market.ExpireSession, s.id)
+	s.state, s.deadline = state, l.pruneTime()
+	if l.budget.hasStarted {
+		s.deadline = l.now
+	}
+	l.schedulePruning(l.pruneTime(), market.ExpireSession, s.id)
 }

@@ -12,27 +12,29 @@ import (
 )
 
 type device struct {
-	id             market.ID
-	key            market.Key
-	rekeyPosition  uint64 // ledger position of the last key change
-	model          market.ID
-	maker          uint64
-	owner          uint64
-	ownerChainHead market.Hash // head of the chain of owners
-	floorPrice     uint64
-	hourlyPrice    uint64 // minimum price per hour
-	maxTermMS      uint64 // longest access term in an auction, in ms; 0 for the default
-	minBiddingMS   uint64 // minimum bidding time in ms; 0 for the default
-	gateway        uint64
-	metadata       metadata
-	isCheckedIn    bool
-	revoked        bool
-	liveAuction    market.ID // the live auction, if any
-	readingCount   uint64
-	lastReadingAt  uint64
-	firmware       market.Firmware
-	features       map[uint16]market.Feature
-	tariff         market.Tariff // revision 0 means that no tariff is set
+	id              market.ID
+	key             market.Key
+	rekeyPosition   uint64 // ledger position of the last key change
+	model           market.ID
+	maker           uint64
+	owner           uint64
+	ownerChainHead  market.Hash // head of the chain of owners
+	links           []link
+	prunedLinkCount int
+	floorPrice      uint64
+	hourlyPrice     uint64 // minimum price per hour
+	maxTermMS       uint64 // longest access term in an auction, in ms; 0 for the default
+	minBiddingMS    uint64 // minimum bidding time in ms; 0 for the default
+	gateway         uint64
+	metadata        metadata
+	isCheckedIn     bool
+	revoked         bool
+	liveAuction     market.ID // the live auction, if any
+	readingCount    uint64
+	lastReadingAt   uint64
+	firmware        market.Firmware
+	features        map[uint16]market.Feature
+	tariff          market.Tariff // revision 0 means that no tariff is set
 }
 
 // metadata is the published description of a device.
@@ -89,6 +91,7 @@ func (l *Ledger) addDevice(key market.Key, model market.ID, owner uint64) *devic
 func (l *Ledger) transferDevice(d *device, to uint64) {
 	d.ownerChainHead = hash("", d.ownerChainHead, d.owner, to, l.now)
 	d.owner, d.isCheckedIn = to, false
+	d.links = append(d.links, link{to, l.now})
 }
 
 func (l *Ledger) deviceCheckIn(p *market.DeviceCheckIn) market.Code {
@@ -268,7 +271,25 @@ func (l *Ledger) anchorReadings(p *market.AnchorReadings) market.Code {
 		return market.ErrSlotReplay
 	}
 	l.lastSlotBySite[p.Site] = p.Slot
+	if a := l.sender(); a.hasRole(market.Gateway) && a.org == p.Site {
+		l.storeGatewayAnchor(p)
+	}
 	return market.OK
+}
+
+// storeGatewayAnchor records an anchor. Without a budget, it also prunes up to 64 old anchors of the site.
+func (l *Ledger) storeGatewayAnchor(p *market.AnchorReadings) {
+	l.anchorTimes[anchorKey{l.tx.Sender, p.Slot}] = l.now
+	if l.rulesVersion < 3 || l.budget.hasStarted {
+		return
+	}
+	bySlot := func(a, b anchorKey) int { return cmp.Compare(a.slot, b.slot) }
+	old := slices.DeleteFunc(slices.SortedFunc(maps.Keys(l.anchorTimes), bySlot), func(k anchorKey) bool {
+		return l.accounts[k.gateway].org != p.Site || satAdd(l.anchorTimes[k], l.currentParam(market.TRetain)) > l.now
+	})
+	for _, k := range old[:min(len(old), 64)] {
+		delete(l.anchorTimes, k)
+	}
 }
 
 func (l *Ledger) readingAppend(p *market.ReadingAppend) market.Code {

@@ -264,5 +264,10 @@ func (l *Ledger) expireSlot(s *energySlot) {
 			next = max(next, satAdd(s.terms.Gate, l.currentParam(market.TRetain)))
 		}
 		l.setSlotState(s, market.SlotArchived, next)
+		if len(s.traders) == 0 && l.budget.hasStarted {
+			l.cancelExpiry(next, market.ExpireSlot, s.id)
+			s.deadline = s.terms.Gate
+			l.scheduleExpiry(s.deadline, market.ExpireSlot|retired, s.id)
+		}
 	}
 }

@@ -30,8 +30,8 @@ func New(g *market.Genesis) *Ledger {
 		latestFirmware:  make(map[market.ID]market.Firmware), sessions: make(map[market.ID]*session),
 		slots:   make(map[market.ID]*energySlot),
 		parcels: make(map[market.ID]*parcel), shipments: make(map[market.ID]*shipment), policies: make(map[market.ID]*policy),
-		expiryQueue: make(map[expiry]bool),
-		beacon:      beacon{commits: make(map[beaconCommitmentKey]market.Hash), reveals: make(map[uint16]market.Hash)},
+		expiryQueue: make(map[expiry]bool), anchorTimes: make(map[anchorKey]uint64),
+		beacon: beacon{commits: make(map[beaconCommitmentKey]market.Hash), reveals: make(map[uint16]market.Hash)},
 	}
 	if l.rulesVersion >= 4 {
 		l.params[market.Tier] = []paramSetting{{0, 2}} // a default, which g.Params may override
@@ -61,6 +61,7 @@ func New(g *market.Genesis) *Ledger {
 		l.accounts[r].roles |= market.Replica
 	}
 	l.scheduleExpiry(l.currentParam(market.BeaconEpoch), market.ExpireBeaconEpoch, market.ID{})
+	l.startBudget(0)
 	for _, b := range g.Brokers {
 		l.brokers = append(l.brokers, broker{b.Account, b.From, b.Until})
 	}
@@ -178,7 +179,7 @@ func (l *Ledger) Compare(s *market.State) error {
 			return fmt.Errorf("the last readings of device %x are %v; they should be %v", id, got, l.readings[id])
 		}
 	}
-	return cmp.Or(l.compareTerms(s), l.compareSectorMarkets(s), l.comparePeers(s))
+	return cmp.Or(l.compareTerms(s), l.compareSectorMarkets(s), l.comparePeers(s), l.compareUsage(s))
 }
 
 // Judge is a differential checker. It wraps a marketplace, and compares the marketplace's result and state with the

@@ -139,7 +139,7 @@ func (l *Ledger) endPolicy(c *policy, state market.CoverState, to uint64) {
 	l.cancelExpiry(c.paidUntil, market.ExpireCover, c.id)
 	l.accounts[to].balance += c.terms.Sum
 	c.state = state
-	l.scheduleExpiry(l.pruneTime(), market.ExpireCover, c.id)
+	l.schedulePruning(l.pruneTime(), market.ExpireCover, c.id)
 }
 
 func (l *Ledger) expirePolicy(c *policy) {

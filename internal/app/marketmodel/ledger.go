@@ -5,7 +5,7 @@
 // formats, not rules, with packages market and federation.
 //
 // The model favours readability over speed. It has no rollback, so every rule validates everything before it changes
-// state. Derived values are not stored: escrows, for example, are sums over objects. The exception is the expiry queue,
+// state; only the state budget restores a copy. Derived values are not stored: escrows, for example, are sums over objects. The exception is the expiry queue,
 // because the entries that one tick leaves unprocessed must keep their order until the next tick.
 //
 // [Judge] runs a marketplace and its model side by side.
@@ -72,12 +72,16 @@ type Ledger struct {
 	expiryQueue map[expiry]bool
 	beacon      beacon
 
+	budget      budgetStart
+	anchorTimes map[anchorKey]uint64 // the anchors of gateways
+
 	// The operation that is being applied.
 	tx     *market.Tx
 	verify protocols.Verify
 
 	usesCofactoredVerification bool // market.Genesis.Cofactored
 	resultBody                 []byte
+	usesReservedRoom           bool // an escrow has reserved room for the operation's event
 }
 
 type account struct {
@@ -192,7 +196,7 @@ func (l *Ledger) applyOperation(op []byte) market.Code {
 		a.balance -= uint64(tx.Fee)
 		l.fees += uint64(tx.Fee)
 	}
-	code := l.execute(p)
+	code := l.executeWithinBudget(p)
 	if l.rulesVersion > 1 && tx.Type != market.TypeClockTick {
 		last := market.Receipt{Tx: hash("BFTMKT/txid/v1", encodeEnvelope(tx), tx.Payload), Code: code}
 		if code == market.OK && tx.Type != market.TypeAuctionBatchOpen { // a batch's result lists codes, not an ID

@@ -32,10 +32,11 @@ func (l *Ledger) nextExpiry() (e expiry, ok bool) {
 	all := slices.SortedFunc(maps.Keys(l.expiryQueue), func(a, b expiry) int {
 		return cmp.Or(cmp.Compare(a.deadline, b.deadline), cmp.Compare(a.kind, b.kind), compareIDs(a.id, b.id))
 	})
-	if len(all) == 0 {
+	i := slices.IndexFunc(all, func(e expiry) bool { return e.kind&retired == 0 })
+	if i < 0 {
 		return e, false
 	}
-	return all[0], true
+	return all[i], true
 }
 
 // clockTick advances ledger time according to a quorum of clock reports, and handles the expiries that are then due.
@@ -77,6 +78,7 @@ func (l *Ledger) clockTick(p *market.ClockTick) market.Code {
 		delete(l.expiryQueue, e)
 		l.expire(e)
 	}
+	l.pruneAfterTick()
 	return market.OK
 }
 

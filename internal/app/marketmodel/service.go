@@ -470,19 +470,27 @@ func (l *Ledger) endService(v *service) {
 	l.treasury += cost
 	v.budget, v.deposit = 0, 0
 	l.returnBonds(v)
-	retire := satAdd(l.now, l.currentParam(market.TRetain))
 	for _, acct := range slices.Sorted(maps.Keys(v.offers)) {
 		o := v.offers[acct]
 		if !o.leaving || v.hasV7Rules && !o.isStakeRetained {
 			l.endOffer(v, acct)
 		}
-		if retire = max(retire, o.unlockAt); o.finesPaid > 0 && !o.isStakeRetained {
-			retire = max(retire, satAdd(o.unlockAt, l.paramAt(market.TUnbond, v.openPosition)))
-		}
 	}
 	if l.rulesVersion > 2 {
-		l.scheduleExpiry(retire, market.ExpirePrune, v.id)
+		l.schedulePruning(max(l.pruneTime(), l.lastStakeRelease(v)), market.ExpirePrune, v.id)
 	}
+}
+
+// lastStakeRelease returns when an ended service has released the stakes of all its offers.
+func (l *Ledger) lastStakeRelease(v *service) (at uint64) {
+	for _, acct := range slices.Sorted(maps.Keys(v.offers)) {
+		o := v.offers[acct]
+		at = max(at, o.unlockAt)
+		if o.finesPaid > 0 && !o.isStakeRetained {
+			at = max(at, satAdd(o.unlockAt, l.paramAt(market.TUnbond, v.openPosition)))
+		}
+	}
+	return at
 }
 
 // pendingVerdict returns a service and the open verdict on one of its epochs. The verdict is nil unless the epoch
@@ -774,7 +782,9 @@ func (l *Ledger) attestedVerdict(p *market.AttestedVerdict) market.Code {
 	if missing {
 		return market.ErrQoS
 	}
-	l.enclaveCounters[p.Enclave] = p.Counter
+	if seen || l.hasRoomForEnclave() {
+		l.enclaveCounters[p.Enclave] = p.Counter
+	}
 	return l.settleByReport(v, j, p.Cause, late, p.Verdict == market.Pass, uint64(p.QBucket))
 }
 

@@ -15,6 +15,7 @@ type parcel struct {
 	contents                    parcelContents
 	eventChainHead              market.Hash // head of the hash chain of all events
 	events                      []event     // events that have not been pruned
+	prunedEventCount            uint64
 }
 
 type parcelContents struct {
@@ -23,8 +24,8 @@ type parcelContents struct {
 }
 
 type event struct {
-	hash market.Hash
-	time uint64
+	hash        market.Hash
+	time, party uint64
 }
 
 // shipment is the escrow that holds the payment for a parcel.
@@ -35,7 +36,6 @@ type shipment struct {
 	temperatureExcursionCount uint32
 	openPosition              uint64 // ledger position at opening; 0 before version 5 of the rules
 	deposit                   uint64
-	pruneAt                   uint64 // time at which the escrow is pruned, once it has ended
 }
 
 // awaitsDelivery reports whether an escrow, which may be nil, still waits for the delivery.
@@ -122,11 +122,16 @@ func (l *Ledger) epcisAnchor(p *market.EpcisAnchor) market.Code {
 	}
 	v.eventChainHead = hash("BFTMKT/event/v1", v.id, v.eventChainHead, acct, uint16(p.BizStep), p.Disposition, p.EventHash, p.ReadPoint, p.EventTime, l.now)
 	if len(v.events) == 0 {
+		l.cancelAllExpiries(market.ExpireParcel, v.id)
 		l.scheduleExpiry(l.pruneTime(), market.ExpireParcel, v.id)
 	}
-	v.events = append(v.events, event{p.EventHash, l.now})
+	v.events = append(v.events, event{p.EventHash, l.now, acct})
 	if s := l.shipments[v.id]; s != nil && s.state == market.ShipmentLocked {
+		before := *s
 		l.applyEventToEscrow(s, p)
+		decides := s.state != before.state || s.shipper != before.shipper ||
+			before.temperatureExcursionCount == 0 && s.temperatureExcursionCount == 1
+		l.usesReservedRoom = l.now < s.terms.Deadline && (decides || p.BizStep != market.SensorReporting && len(v.events) <= 16)
 	}
 	return market.OK
 }
@@ -154,11 +159,21 @@ func (l *Ledger) applyEventToEscrow(s *shipment, p *market.EpcisAnchor) {
 func (l *Ledger) pruneEvents(v *parcel) {
 	due := func() uint64 { return satAdd(v.events[0].time, l.currentParam(market.TRetain)) }
 	for n := 0; n < eventPruneBatchSize && len(v.events) > 0 && due() <= l.now; n++ {
-		v.events = v.events[1:]
+		l.dropOldestEvent(v)
 	}
 	if len(v.events) > 0 {
 		l.scheduleExpiry(max(due(), satAdd(l.now, 1)), market.ExpireParcel, v.id)
 	}
+}
+
+// dropOldestEvent prunes one event. With a budget, a parcel ends with its last event.
+func (l *Ledger) dropOldestEvent(v *parcel) {
+	if len(v.events) == 1 && l.budget.hasStarted {
+		l.cancelAllExpiries(market.ExpireParcel, v.id)
+		l.scheduleExpiry(v.events[0].time, market.ExpireParcel|retired, v.id)
+	}
+	v.events = v.events[1:]
+	v.prunedEventCount++
 }
 
 func (l *Ledger) shipmentEscrow(p *market.ShipmentEscrow) market.Code {
@@ -178,7 +193,7 @@ func (l *Ledger) shipmentEscrow(p *market.ShipmentEscrow) market.Code {
 		return market.ErrLimit
 	}
 	if old != nil {
-		l.cancelExpiry(old.pruneAt, market.ExpirePurchaseOrder, p.Parcel)
+		l.cancelAllExpiries(market.ExpirePurchaseOrder, p.Parcel)
 	}
 	s := &shipment{
 		buyer: l.tx.Sender, terms: *p, state: market.ShipmentLocked, openPosition: l.zeroBeforeV5(l.appliedCount),
@@ -199,8 +214,8 @@ func (l *Ledger) endShipment(s *shipment, state market.ShipmentState, rest uint6
 	refund := min(s.deposit, s.terms.Amount-rest)
 	l.accounts[s.buyer].balance += rest + refund
 	l.treasury += s.deposit - refund
-	s.state, s.pruneAt = state, l.pruneTime()
-	l.scheduleExpiry(l.pruneTime(), market.ExpirePurchaseOrder, s.terms.Parcel)
+	s.state = state
+	l.schedulePruning(l.pruneTime(), market.ExpirePurchaseOrder, s.terms.Parcel)
 }
 
 func (l *Ledger) expireShipment(s *shipment) {

@@ -21,3 +21,16 @@ type Report struct {
 type Reporter interface {
 	StateUsage() Report
 }
+
+// Measurer is an application whose StateUsage reports nothing without a budget, because counting is then expensive.
+// MeasureState always counts, and may scan the whole state. The marketplace is a Measurer.
+type Measurer interface {
+	MeasureState() Report
+}
+
+// IsNearlyFull reports whether operators should act. That is so if current objects take 80 % of the budget, or if the
+// history is too young to be pruned and has pushed the state to 97 %. Pruning keeps a healthy marketplace at 90 %.
+func (r Report) IsNearlyFull() bool {
+	budget := float64(r.Budget)
+	return r.Budget != 0 && (float64(r.Used-r.History) >= 0.8*budget || float64(r.Used) >= 0.97*budget)
+}

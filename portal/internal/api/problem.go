@@ -133,7 +133,7 @@ func httpStatus(c market.Code) int {
 	case market.ErrNonceReplay, market.ErrNonceGap, market.ErrStaleLink, market.ErrBusy, market.ErrAuctionLive, market.ErrPhase,
 		market.ErrAlreadyAwarded, market.ErrChannelState, market.ErrEVSEBusy, market.ErrTariffChanged, market.ErrSessionState, market.ErrSlotExists,
 		market.ErrGate, market.ErrCleared, market.ErrDuplicateEvent, market.ErrCoverState, market.ErrTermsChanged,
-		market.ErrPeerFrozen, market.ErrPeerExists, market.ErrPeerBacklog:
+		market.ErrPeerFrozen, market.ErrPeerExists, market.ErrPeerBacklog, market.ErrStateFull, market.ErrShareFull:
 		return http.StatusConflict
 	case market.ErrExpired:
 		return http.StatusGone

@@ -22,6 +22,8 @@ var remedies = map[market.Code]string{
 	market.ErrOverflow:         "The expiry time of the access would overflow: buy fewer units.",
 	market.ErrLimit:            "A number is out of its bounds, or the account has too many open auctions, bids, channels, services, offers, sessions, orders, slots, escrows and insurance policies: check the values against GET /v1/params, or wait until some of them have ended.",
 	market.ErrTermsChanged:     "The price, duration or payee is not what the transaction signed: read the record again, and sign its current terms if you accept them.",
+	market.ErrStateFull:        "The ledger has no room for new objects: close some, or retry when recent history may be pruned (min_retain_ms). Administrators can raise state_budget with edgebft portal param.",
+	market.ErrShareFull:        "The account that is charged for the new object uses a quarter of the ledger's state budget: close some of its objects, or retry when its recent history may be pruned (min_retain_ms).",
 	market.ErrKeyInUse:         "The key has an account already: find it with GET /v1/accounts?key=, or make another key.",
 	market.ErrUnknownRecipient: "An account that the transaction names does not exist: check its number.",
 	market.ErrNoRekey:          "The account has no pending change to this key: GET /v1/accounts shows the pending key under keys.",

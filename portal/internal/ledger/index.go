@@ -45,6 +45,8 @@ type Index struct {
 	Tier2
 	accountsByKey map[market.Key]uint64
 	timers        timerHeap
+	// timersAfterCompaction is the number of timers that dropObsoleteTimers last kept.
+	timersAfterCompaction int
 }
 
 func newIndex() *Index {

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/usage"
 	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -155,6 +156,7 @@ func (l *Ledger) execute(op []byte) {
 		l.addReceipt(tx, result, &h)
 		s.LastChanges(watcher)
 		l.view.timers.popDue(s.Now(), func(a timer) { l.view.fireTimer(a, &h) })
+		l.view.dropObsoleteTimers()
 		if now := s.Clock().Paused; now != paused {
 			paused = now
 			h.add(Event{Type: Resync})
@@ -201,6 +203,13 @@ func (l *Ledger) Prove(query []byte) (answer []byte, c smr.Certificate) {
 	l.mu.Lock() // exclusive, because this updates the Merkle tree
 	defer l.mu.Unlock()
 	return l.view.Query(query), l.view.Certificate
+}
+
+// Usage reports how much of its budget the ledger uses. The report is zero if the ledger has no budget.
+func (l *Ledger) Usage() usage.Report {
+	l.mu.Lock() // exclusive, because this updates the count
+	defer l.mu.Unlock()
+	return l.view.StateUsage()
 }
 
 // Certified returns the time at which the last block arrived, or the zero time.

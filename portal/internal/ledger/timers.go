@@ -5,6 +5,7 @@ package ledger
 import (
 	"cmp"
 	"container/heap"
+	"slices"
 
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -44,24 +45,50 @@ func (q *timerHeap) popDue(now uint64, f func(timer)) {
 	}
 }
 
+// minTimersToCompact is the number of timers below which obsolete ones are left to expire.
+const minTimersToCompact = 1024
+
+// dropObsoleteTimers deletes the obsolete timers whenever the heap has doubled. Each extension of a grant leaves one,
+// which may be due only after months.
+func (v *View) dropObsoleteTimers() {
+	if len(v.timers) < max(2*v.timersAfterCompaction, minTimersToCompact) {
+		return
+	}
+	v.timers = slices.DeleteFunc(v.timers, v.isObsolete)
+	heap.Init(&v.timers)
+	v.timersAfterCompaction = len(v.timers)
+}
+
+// isObsolete reports whether a timer's object is gone, has ended or has another deadline.
+func (v *View) isObsolete(a timer) bool {
+	if a.isInsurance {
+		c, _ := v.Cover(a.object)
+		return c.State != market.CoverOpened || c.PaidUntil != a.dueAt
+	}
+	if a.consumer == 0 {
+		x, _ := v.Auction(a.object)
+		return x.Phase != market.PhaseCommit
+	}
+	g, ok := v.Grant(a.object, a.consumer)
+	return !ok || g.End != a.dueAt
+}
+
 // fireTimer records a timer's event, unless the timer is obsolete.
 func (v *View) fireTimer(a timer, h *eventRecorder) {
+	if v.isObsolete(a) {
+		return
+	}
 	if a.isInsurance {
-		if c, _ := v.Cover(a.object); c.State == market.CoverOpened && c.PaidUntil == a.dueAt {
-			h.add(insuranceEvent(CoverLapsed, a.object, &c))
-		}
+		c, _ := v.Cover(a.object)
+		h.add(insuranceEvent(CoverLapsed, a.object, &c))
 		return
 	}
 	if a.consumer == 0 {
-		if x, ok := v.Auction(a.object); ok && x.Phase == market.PhaseCommit {
-			h.add(Event{Type: AuctionRevealing, Account: x.Requester, Counterparty: x.Owner, Device: x.Device, Object: a.object, Until: x.RevealUntil})
-		}
+		x, _ := v.Auction(a.object)
+		h.add(Event{Type: AuctionRevealing, Account: x.Requester, Counterparty: x.Owner, Device: x.Device, Object: a.object, Until: x.RevealUntil})
 		return
 	}
-	g, ok := v.Grant(a.object, a.consumer)
-	if !ok || g.End != a.dueAt { // the timer is obsolete: the grant is gone or has a new end
-		return
-	}
+	g, _ := v.Grant(a.object, a.consumer)
 	e := Event{Type: AccessEnded, Account: a.consumer, Device: a.object, Object: g.Ref}
 	if t, ok := v.Topic(a.object); ok && g.Purchase {
 		e.Device, e.Object = t.Device, a.object

@@ -104,6 +104,7 @@ func (s *server) serveOperator(w http.ResponseWriter, r *http.Request) {
 	x.Findings = append(x.Findings,
 		healthFinding{"Transactions", groupDigits(applied), ordered, true}, age, clock,
 		healthFinding{"Devices", groupDigits(uint64(devices)), "", true})
+	x.Findings = append(x.Findings, budgetFindings(s.ledger.Usage())...)
 	if f := s.hubUplinkFinding(); f != nil {
 		x.Findings = append(x.Findings, *f)
 	}

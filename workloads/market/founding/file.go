@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -176,6 +177,7 @@ func (f *File) Encode() ([]byte, error) {
 	if f.Rules == 0 {
 		f.Rules = int64(market.MaxRules())
 	}
+	f.addDefaultBudget()
 	if err := f.Check(); err != nil {
 		return nil, err
 	}
@@ -186,6 +188,20 @@ func (f *File) Encode() ([]byte, error) {
 	f.Root = root
 	f.data, err = yaml.Marshal(strict.Text(*f, nil))
 	return f.data, err
+}
+
+// defaultStateBudget lets a replica and a portal share a machine with 2 GB, with room for a state transfer.
+const defaultStateBudget = 200 << 20
+
+// addDefaultBudget writes the budget into the file, so that a later release can choose another default.
+func (f *File) addDefaultBudget() {
+	name := market.StateBudget.String()
+	if _, isSet := f.Params[name]; isSet || uint64(f.Rules) < market.StateBudget.Since() {
+		return
+	}
+	params := Params{name: defaultStateBudget}
+	maps.Copy(params, f.Params)
+	f.Params = params
 }
 
 // StateRoot is the root of the state that the file describes.

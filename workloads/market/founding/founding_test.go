@@ -132,6 +132,6 @@ func TestErrorsNameTheLine(t *testing.T) {
 	}
 	_, rest, _ := strings.Cut(string(text), "root: ")
 	_, rest, _ = strings.Cut(rest, "\n")
-	_, err = Parse("genesis.yaml", []byte("schema: 1\nchain: 12\nf: 1\n"+rest))
+	_, err = Parse("genesis.yaml", []byte("schema: 1\nchain: 12\nrules: 8\nf: 1\n"+rest))
 	require.ErrorContains(t, err, "root is missing")
 }

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"fmt"
+
+	"github.com/edgebft/edgebft/internal/app/usage"
+)
+
+// budgetFindings describes the use of the ledger's state budget, and the history that it leaves room for.
+func budgetFindings(r usage.Report) []healthFinding {
+	const name, remedy = "State budget", ` Administrators can change it with "edgebft portal param state_budget".`
+	if r.Budget == 0 {
+		return []healthFinding{{name, "none", "The state may grow until the memory is full." + remedy, true}}
+	}
+	percent := func(bytes uint64) string { return fmt.Sprintf("%.0f %%", 100*float64(bytes)/float64(r.Budget)) }
+	budget := healthFinding{name, percent(r.Used) + " used", fmt.Sprintf(
+		"Of %s KiB. Current objects take %s. The rest is history, which is pruned from 90 %% on.",
+		groupDigits(r.Budget>>10), percent(r.Used-r.History)), true}
+	if r.IsNearlyFull() {
+		budget.Good, budget.Meaning = false, "When it is full, the ledger rejects new objects."+remedy
+	}
+	history := healthFinding{"History", "none yet", "Nothing has ended.", true}
+	if r.History > 0 {
+		history.Value, history.Meaning = formatDuration(r.Reach), "The account with the most history can look back this far."
+	}
+	return []healthFinding{budget, history}
+}
