@@ -36,6 +36,8 @@ type fleet struct {
 	t       *testing.T
 	wallets []*market.Wallet
 	urls    [2]atomic.Value // the portals' URLs
+	// payload returns a device's next transaction. If it is nil, the devices pay the sink.
+	payload func(*market.Wallet) market.Payload
 
 	acknowledged, pendingResponses atomic.Int64 // responses with status 200 and 202
 	stopping                       atomic.Bool
@@ -59,9 +61,19 @@ func (f *fleet) enrol(file *founding.File, devices int) {
 
 // buildTransferRequest returns the request with the next transaction of each wallet.
 func buildTransferRequest(wallets []*market.Wallet) (path string, body []byte, ops [][]byte) {
+	return buildRequest(wallets, nil)
+}
+
+// buildRequest is like buildTransferRequest, with the transactions that payload returns if it is set.
+func buildRequest(
+	wallets []*market.Wallet, payload func(*market.Wallet) market.Payload,
+) (path string, body []byte, ops [][]byte) {
 	for _, w := range wallets {
-		// cannot fail: a transfer has no list that could be too long
-		op, _ := w.Tx(&market.Transfer{To: sinkAccount, Amount: 1})
+		var p market.Payload = &market.Transfer{To: sinkAccount, Amount: 1}
+		if payload != nil {
+			p = payload(w)
+		}
+		op, _ := w.Tx(p) // cannot fail: the payloads have no list that could be too long
 		ops, body = append(ops, op), append(binary.BigEndian.AppendUint16(body, uint16(len(op))), op...)
 	}
 	if len(ops) == 1 {
@@ -80,7 +92,7 @@ func (f *fleet) start(perConcentrator int) {
 		f.running.Go(func() {
 			retry := time.Tick(200 * time.Millisecond)
 			for !f.stopping.Load() {
-				path, body, _ := buildTransferRequest(group)
+				path, body, _ := buildRequest(group, f.payload)
 				for at := i; !f.post(&testPortal{url: f.urls[at%2].Load().(string), http: client}, path, body); at++ {
 					if <-retry; f.t.Failed() {
 						return

@@ -18,6 +18,18 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
+func TestParseParamChangeOfTheBudget(t *testing.T) {
+	change, err := parseParamChange("state_budget", "200MiB", 5)
+	require.NoError(t, err)
+	require.EqualValues(t, 200<<20, change.Value)
+	for value, want := range map[string]string{"200": "counts bytes", "0": "cannot be removed", "200 mb!": "size", "-1MiB": "size"} {
+		_, err = parseParamChange("state_budget", value, 5)
+		require.ErrorContains(t, err, want, value)
+	}
+	_, err = parseParamChange("t_retain_ms", "1MiB", 5)
+	require.ErrorContains(t, err, "not a whole number")
+}
+
 // A marketplace created before tier 2 can enable it without downtime: its administrators raise the rules version, and
 // then choose the height at which the tier takes effect.
 func TestAnOlderMarketplaceGetsTier2(t *testing.T) {

@@ -55,7 +55,7 @@ type Cluster struct {
 	Authority          string `key:"authority" doc:"file with the certificates of one or more CAs that sign the node certificates, in the same directory"`
 	// WorkloadRules is the minimum rules version of a ledger that is derived from the scenario. It is 0 in clusters
 	// created by release 0.2 or earlier, and in clusters restored from their backups.
-	WorkloadRules int `key:"workload_rules" min:"0" max:"7" doc:"minimum version of the rules of a ledger that is derived from the scenario; it cannot change"`
+	WorkloadRules int `key:"workload_rules" min:"0" max:"8" doc:"minimum version of the rules of a ledger that is derived from the scenario; it cannot change"`
 	// BatchDigest is the version of RBFT's batch digest. It is 0 in clusters created by release 0.2 or earlier.
 	BatchDigest int `key:"batch_digest" min:"0" max:"2" doc:"version of RBFT's batch digest below cluster version 4; 1 if omitted; it cannot change in an existing cluster"`
 	// InitialVersion is the cluster version of the first epoch. Version 1 is stored as 0, which omits initial_version

@@ -159,4 +159,6 @@
 // Version 7 also changes the rules for services that are posted under that version. service_queue.go chooses the
 // providers. service_hold.go has the hold cost, the fines and the unlocking of stake. Finally, version 7 adds payments
 // between ledgers; see federation.go.
+//
+// Version 8 adds the state budget; see budget.go. A ledger that has none behaves as under version 7.
 package market

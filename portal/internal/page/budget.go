@@ -16,8 +16,8 @@ func budgetFindings(r usage.Report) []healthFinding {
 	}
 	percent := func(bytes uint64) string { return fmt.Sprintf("%.0f %%", 100*float64(bytes)/float64(r.Budget)) }
 	budget := healthFinding{name, percent(r.Used) + " used", fmt.Sprintf(
-		"Of %s KiB. Current objects take %s. The rest is history, which is pruned from 90 %% on.",
-		groupDigits(r.Budget>>10), percent(r.Used-r.History)), true}
+		"The budget is %.6g MiB. Current objects take %s. The rest is history, which is pruned from 90 %% on.",
+		float64(r.Budget)/(1<<20), percent(r.Used-r.History)), true}
 	if r.IsNearlyFull() {
 		budget.Good, budget.Meaning = false, "When it is full, the ledger rejects new objects."+remedy
 	}

@@ -60,6 +60,23 @@ func TestFileRoundTrip(t *testing.T) {
 	require.Equal(t, market.Model{OEM: 8, Class: 3, Caps: 5}, back.Genesis().Models[0].Model)
 }
 
+func TestNewFileGetsADefaultBudget(t *testing.T) {
+	for name, c := range map[string]struct {
+		rules       int64
+		given, want Params
+	}{
+		"the newest rules": {0, nil, Params{"state_budget": 200 << 20}},
+		"switched off":     {0, Params{"state_budget": 0}, Params{"state_budget": 0}},
+		"older rules":      {7, nil, nil},
+	} {
+		f := minimalFile()
+		f.Rules, f.Params = c.rules, c.given
+		_, err := f.Encode()
+		require.NoError(t, err, name)
+		require.Equal(t, c.want, f.Params, name)
+	}
+}
+
 // A file that would make the ledger unusable is rejected before genesis, with the error's location and a remedy.
 func TestBadFiles(t *testing.T) {
 	account := func(f *File, name string) *Account {
