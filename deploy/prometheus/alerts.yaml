@@ -96,23 +96,24 @@ groups:
   # docs/operations/memory.md explains the budget and both limits.
   - name: edgebft-capacity
     rules:
-      # History does not count, because a healthy marketplace keeps its budget almost full of history.
+      # History does not count, because a healthy marketplace fills its budget to 90 % with history.
       - alert: EdgebftStateBudget
         expr: |
-          max by (job) ((edgebft_state_used_bytes - edgebft_state_history_bytes) / edgebft_state_budget_bytes)
-          > 0.8 <= 0.95
+          max by (job) ((edgebft_state_used_bytes - edgebft_state_history_bytes) / edgebft_state_budget_bytes) >= 0.8
         labels: {severity: warning}
-        annotations: &budget
+        annotations:
           summary: "{{ $labels.job }}: data that is not pruned fills {{ $value | humanizePercentage }} of the state's budget"
           remedy: &set-budget >-
-            Set the budget with "edgebft portal param state_budget BYTES" for a marketplace,
+            Set the budget with "edgebft portal param state_budget SIZE" for a marketplace,
             or "edgebft cluster upgrade DIR --set state_budget=SIZE" for a store.
+      # A marketplace stays this full only if it cannot prune, for example because its history is too young.
       - alert: EdgebftStateBudget
-        expr: |
-          max by (job) ((edgebft_state_used_bytes - edgebft_state_history_bytes) / edgebft_state_budget_bytes)
-          > 0.95
+        expr: max by (job) (edgebft_state_used_bytes / edgebft_state_budget_bytes) >= 0.97
+        for: 5m
         labels: {severity: critical}
-        annotations: *budget
+        annotations:
+          summary: "{{ $labels.job }}: the state fills {{ $value | humanizePercentage }} of its budget, and refuses new data when full"
+          remedy: *set-budget
 
       # A state transfer holds two states, and the garbage collector needs room beyond them.
       - alert: EdgebftMemory

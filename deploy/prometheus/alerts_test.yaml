@@ -297,7 +297,7 @@ tests:
             exp_annotations:
               summary: 'a needs 40% of its memory limit, and twice that in a state transfer'
               remedy: &set-budget >-
-                Set the budget with "edgebft portal param state_budget BYTES" for a marketplace,
+                Set the budget with "edgebft portal param state_budget SIZE" for a marketplace,
                 or "edgebft cluster upgrade DIR --set state_budget=SIZE" for a store.
           - exp_labels: {severity: warning, instance: b}
             exp_annotations:
@@ -340,17 +340,17 @@ tests:
               summary: 'followers: the state has 90% of the size that can be transferred or backed up'
               remedy: *set-budget
 
-  - name: a store fills its budget, and a marketplace keeps history
+  - name: a store fills its budget, and a marketplace keeps history until it is too young to be pruned
     interval: 1m
     input_series:
-      - {series: 'edgebft_state_used_bytes{job="edgebft-store"}', values: '80 85 96'}
-      - {series: 'edgebft_state_history_bytes{job="edgebft-store"}', values: '0x2'}
-      - {series: 'edgebft_state_budget_bytes{job="edgebft-store"}', values: '100x2'}
-      - {series: 'edgebft_state_used_bytes{job="edgebft-market"}', values: '99x2'}
-      - {series: 'edgebft_state_history_bytes{job="edgebft-market"}', values: '70x2'}
-      - {series: 'edgebft_state_budget_bytes{job="edgebft-market"}', values: '100x2'}
-      - {series: 'edgebft_state_used_bytes{job="edgebft-no-budget"}', values: '500x2'}
-      - {series: 'edgebft_state_history_bytes{job="edgebft-no-budget"}', values: '0x2'}
+      - {series: 'edgebft_state_used_bytes{job="edgebft-store"}', values: '79 85 0x8'}
+      - {series: 'edgebft_state_history_bytes{job="edgebft-store"}', values: '0x10'}
+      - {series: 'edgebft_state_budget_bytes{job="edgebft-store"}', values: '100x10'}
+      - {series: 'edgebft_state_used_bytes{job="edgebft-market"}', values: '90 90 90 99x7'}
+      - {series: 'edgebft_state_history_bytes{job="edgebft-market"}', values: '70x10'}
+      - {series: 'edgebft_state_budget_bytes{job="edgebft-market"}', values: '100x10'}
+      - {series: 'edgebft_state_used_bytes{job="edgebft-no-budget"}', values: '500x10'}
+      - {series: 'edgebft_state_history_bytes{job="edgebft-no-budget"}', values: '0x10'}
     alert_rule_test:
       - {alertname: EdgebftStateBudget, eval_time: 0m}
       - alertname: EdgebftStateBudget
@@ -360,12 +360,13 @@ tests:
             exp_annotations:
               summary: "edgebft-store: data that is not pruned fills 85% of the state's budget"
               remedy: *set-budget
+      - {alertname: EdgebftStateBudget, eval_time: 7m}
       - alertname: EdgebftStateBudget
-        eval_time: 2m
+        eval_time: 8m
         exp_alerts:
-          - exp_labels: {severity: critical, job: edgebft-store}
+          - exp_labels: {severity: critical, job: edgebft-market}
             exp_annotations:
-              summary: "edgebft-store: data that is not pruned fills 96% of the state's budget"
+              summary: "edgebft-market: the state fills 99% of its budget, and refuses new data when full"
               remedy: *set-budget
 
   - name: a site loses its uplink, and its backlog grows

@@ -42,10 +42,10 @@ func (x metricsWriter) writeMemoryLimits(prefix string, stateBytes int64) {
 
 // writeStateUsage writes the state's budget and its use. s is nil if the application does not count its state.
 func (x metricsWriter) writeStateUsage(s *usageview.Status) {
-	counted := s != nil
-	if !counted {
+	if s == nil {
 		s = new(usageview.Status)
 	}
+	counted := s.IsCounted()
 	gauge := func(name, help string, value uint64, present bool) {
 		x.writeFamily(name, "gauge", help)
 		if present {
@@ -53,8 +53,8 @@ func (x metricsWriter) writeStateUsage(s *usageview.Status) {
 		}
 	}
 	gauge("state_budget_bytes", "budget of the state; absent if it has none", s.BudgetBytes, s.BudgetBytes > 0)
-	gauge("state_used_bytes", "size of the state as the budget counts it; only for a marketplace or a store",
-		s.UsedBytes, counted)
+	gauge("state_used_bytes",
+		"size of the state as the budget counts it; for a store, or a marketplace with a budget", s.UsedBytes, counted)
 	gauge("state_history_bytes", "part of the used bytes that the application prunes when it needs room",
 		s.HistoryBytes, counted)
 	gauge("state_history_reach_seconds", "age of the oldest retained history of the account that has the most",

@@ -13,7 +13,7 @@ import (
 )
 
 // ledgerBudgetCommand sets the budget of a marketplace.
-const ledgerBudgetCommand = "edgebft portal param state_budget BYTES"
+const ledgerBudgetCommand = "edgebft portal param state_budget SIZE"
 
 // BudgetCommand returns the command that changes the budget of the cluster's state.
 func BudgetCommand(c *Cluster) string {

@@ -5,10 +5,9 @@ package usageview
 import (
 	"fmt"
 	"time"
-)
 
-// warningPercent is the share of the budget above which Warning warns, like the alert EdgebftStateBudget.
-const warningPercent = 80
+	"github.com/edgebft/edgebft/internal/app/usage"
+)
 
 // Status is a [usage.Report] as a replica serves it.
 type Status struct {
@@ -20,37 +19,38 @@ type Status struct {
 	HistoryReachMS uint64 `json:"history_reach_ms"`
 }
 
+// IsCounted reports whether the sizes are known. A marketplace counts its state only while it enforces a budget.
+func (s *Status) IsCounted() bool { return s.BudgetBytes > 0 || s.UsedBytes > 0 }
+
 // Describe returns one line on the size of the state, and another on its history if it has any.
 func (s *Status) Describe() string {
-	if s.BudgetBytes == 0 {
-		return fmt.Sprintf("state: %s, without a budget\n", formatSize(s.UsedBytes)) +
-			s.describeHistory(formatSize(s.HistoryBytes))
+	switch {
+	case !s.IsCounted():
+		return "state: without a budget\n"
+	case s.BudgetBytes == 0:
+		return fmt.Sprintf("state: %s, without a budget\n", formatSize(s.UsedBytes))
 	}
-	return fmt.Sprintf("state: %s, %.0f %% of its budget of %s\n",
-		formatSize(s.UsedBytes), s.percent(s.UsedBytes), formatSize(s.BudgetBytes)) +
-		s.describeHistory(fmt.Sprintf("%.0f %% of the budget, pruned when needed", s.percent(s.HistoryBytes)))
-}
-
-func (s *Status) describeHistory(size string) string {
-	if s.HistoryBytes == 0 && s.HistoryReachMS == 0 {
-		return ""
+	text := fmt.Sprintf("state: %s, %.0f %% of its budget of %s\n",
+		formatSize(s.UsedBytes), s.percent(s.UsedBytes), formatSize(s.BudgetBytes))
+	if s.HistoryBytes == 0 {
+		return text
 	}
 	reach := time.Duration(s.HistoryReachMS) * time.Millisecond
-	return fmt.Sprintf("history: %s; it reaches back %s\n", size, formatAge(reach))
+	return text + fmt.Sprintf("history: %.0f %% of the budget, pruned when needed; it reaches back %s\n",
+		s.percent(s.HistoryBytes), formatAge(reach))
 }
 
-// Warning returns a warning if the state is running out of room, and otherwise "". It disregards the history, because a
-// healthy marketplace keeps its budget almost full of history.
+// Warning returns a warning if the state is running out of room, and otherwise "".
 func (s *Status) Warning() string {
-	if s.BudgetBytes == 0 {
+	history := min(s.HistoryBytes, s.UsedBytes) // a faulty replica may report anything
+	if !(usage.Report{Budget: s.BudgetBytes, Used: s.UsedBytes, History: history}).IsNearlyFull() {
 		return ""
 	}
-	percent := s.percent(s.UsedBytes - min(s.HistoryBytes, s.UsedBytes))
-	if percent <= warningPercent {
-		return ""
+	share := fmt.Sprintf("the state fills %.0f %% of its budget", s.percent(s.UsedBytes))
+	if history > 0 {
+		share += fmt.Sprintf(" (%.0f %% without history)", s.percent(s.UsedBytes-history))
 	}
-	return fmt.Sprintf("data that is not pruned fills %.0f %% of the state's budget, and a full state refuses new data",
-		percent)
+	return share + ", and a full state refuses new data"
 }
 
 func (s *Status) percent(bytes uint64) float64 { return 100 * float64(bytes) / float64(s.BudgetBytes) }

@@ -47,18 +47,15 @@ func TestViewFindsTheReporter(t *testing.T) {
 	}
 }
 
-func TestStatusWarnsOnlyOfDataThatIsNotPruned(t *testing.T) {
+func TestStatusDescribesUsageAndWarns(t *testing.T) {
 	const mib, hour = 1 << 20, 3_600_000
 	for _, c := range []struct {
 		status        Status
 		text, warning string
 	}{
 		{Status{0, 512, 0, 0}, "state: 0.5 KiB, without a budget\n", ""},
-		{
-			Status{0, 900 * mib, 800 * mib, hour},
-			"state: 900.0 MiB, without a budget\nhistory: 800.0 MiB; it reaches back 1h0m0s\n", "",
-		},
-		{Status{100 * mib, 80 * mib, 0, 0}, "state: 80.0 MiB, 80 % of its budget of 100.0 MiB\n", ""},
+		{Status{}, "state: without a budget\n", ""},
+		{Status{100 * mib, 79 * mib, 0, 0}, "state: 79.0 MiB, 79 % of its budget of 100.0 MiB\n", ""},
 		{Status{100 * mib, 81 * mib, 0, 0}, "state: 81.0 MiB, 81 % of its budget of 100.0 MiB\n", "fills 81 %"},
 		{
 			Status{200 * mib, 180 * mib, 150 * mib, 84 * hour},
@@ -68,7 +65,12 @@ func TestStatusWarnsOnlyOfDataThatIsNotPruned(t *testing.T) {
 		{
 			Status{200 * mib, 180 * mib, 10 * mib, 1000},
 			"state: 180.0 MiB, 90 % of its budget of 200.0 MiB\n" +
-				"history: 5 % of the budget, pruned when needed; it reaches back 1s\n", "fills 85 %",
+				"history: 5 % of the budget, pruned when needed; it reaches back 1s\n", "(85 % without history)",
+		},
+		{ // the history is too young to be pruned
+			Status{200 * mib, 198 * mib, 150 * mib, hour},
+			"state: 198.0 MiB, 99 % of its budget of 200.0 MiB\n" +
+				"history: 75 % of the budget, pruned when needed; it reaches back 1h0m0s\n", "fills 99 %",
 		},
 	} {
 		require.Equal(t, c.text, c.status.Describe())
