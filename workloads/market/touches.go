@@ -62,6 +62,7 @@ type objectAccess struct {
 //   - a tick, and a device's ChannelClaim or a ServicePost
 //   - an auditor's VerdictAbstain, and the service's offers
 //   - a delivered payment, and a change of its recipient's key
+//   - two transactions that add rows to a state whose budget is full
 var accessesByType = func() (t [256][]objectAccess) {
 	now := objectAccess{keyspace: keyspaceLedgerTime, mode: commute.Read}
 	object := func(space uint8, length int, mode commute.Mode) objectAccess {
