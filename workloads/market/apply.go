@@ -233,9 +233,7 @@ func (s *State) Apply(op []byte, verify protocols.Verify) []byte {
 // operation. onResult may read the state's rows and call LastChanges.
 func (s *State) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) (result []byte) {
 	s.startBackgroundHashing()
-	if s.meter != nil {
-		s.meter.update() // keeps the lists of changed rows short
-	}
+	s.maintainMeter()
 	s.version++
 	s.journalStep = firstJournalStep(s.version)
 	if c := s.DueCommittee(); c != nil {

@@ -165,7 +165,9 @@ func (s *State) endedObjectCharge(kind ExpiryKind, id ID) usage.Charge {
 		}
 		if v := s.services.get(id); v != nil {
 			epochs := uint64(min(v.Judged, verdictsKept))
-			return history(true, v.Client, serviceBytes+epochs*s.bytesPerEpoch(v))
+			c := current(v.Client, serviceBytes+epochs*s.bytesPerEpoch(v))
+			c.Class = usage.Lease // it becomes history when its last stake is unlocked
+			return c
 		}
 	case ExpireSession:
 		if v := s.sessions.get(id); v != nil {

@@ -31,6 +31,14 @@ type tableMeter struct {
 	detach                func()
 }
 
+// chargeOf returns the charge of a slot, or nil.
+func (t *tableMeter) chargeOf(slot uint32) *usage.Charge {
+	if int(slot) >= len(t.charges) {
+		return nil
+	}
+	return t.charges[slot]
+}
+
 // meterTable attaches a meter to a table.
 func meterTable[K comparable, V any](m *meter, t *table[K, V], measure func(K, *V) usage.Charge) {
 	t.meter = &tableMeter{
@@ -97,6 +105,17 @@ func (s *State) currentMeter() *meter {
 	return m
 }
 
+// maintainMeter runs before each operation. It keeps the lists of changed rows short, and frees unused memory.
+func (s *State) maintainMeter() {
+	if s.meter == nil {
+		return
+	}
+	s.meter.update()
+	if s.meter.isScanned && s.version%operationsPerCompaction == 0 {
+		s.compactTables()
+	}
+}
+
 // scan counts one more of the given number of parts of the rows that existed when the meter was attached.
 func (m *meter) scan(parts uint32) {
 	m.update()
@@ -117,9 +136,9 @@ func (m *meter) update() (grown []accountTotal) {
 	// Remove all old charges first, because a row that is deleted and created again can move to another slot.
 	for _, t := range m.tables {
 		for _, slot := range t.stale {
-			if int(slot) < len(t.charges) && t.charges[slot] != nil {
-				m.noteTotal(&grown, t.charges[slot].Account)
-				m.Remove(t.charges[slot])
+			if c := t.chargeOf(slot); c != nil {
+				m.noteTotal(&grown, c.Account)
+				m.Remove(c)
 				t.charges[slot] = nil
 			}
 		}
@@ -143,7 +162,7 @@ func (m *meter) noteTotal(totals *[]accountTotal, account uint64) {
 
 // count adds the charge of a slot, unless the slot is already counted.
 func (m *meter) count(t *tableMeter, slot uint32, totals *[]accountTotal) {
-	if int(slot) < len(t.charges) && t.charges[slot] != nil {
+	if t.chargeOf(slot) != nil {
 		return
 	}
 	measured := t.measure(slot)

@@ -3,7 +3,9 @@
 package market
 
 import (
+	"bufio"
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -364,6 +366,48 @@ func TestUpgradedLedgerGetsABudget(t *testing.T) {
 	tick(1)
 	require.Len(t, k.s.channels.rows, 10, "a shorter retention applies to objects that closed before the budget")
 	k.mustReject(ErrLimit, "admin1", &ParamSet{StateBudget, 0, k.s.Position() + 2}, admin)
+}
+
+// A table gives its memory back when it shrinks. A snapshot that is being written, and a rollback, are unaffected.
+func TestShrunkTableIsCompacted(t *testing.T) {
+	k := newBudgetKit(t, withParam(StateBudget, 8<<20), withParam(TRetain, 1000), withParam(ExpiryBatch, 4000))
+	anchor := func(count int) {
+		for range count {
+			nonce := k.account("gateway").Nonce + 1
+			op := dummySignedTx(t, accountNamed("gateway"), nonce, &AnchorReadings{Site: 44, Slot: nonce, SlotMS: 1})
+			require.Equal(t, OK, CodeOf(k.s.Apply(op, acceptAll)))
+		}
+		k.monitor = Monitor{}
+	}
+	anchor(2000)
+	k.advanceTo(500)
+	anchor(100)
+	version, root, used := k.s.Version(), k.s.Root(), k.s.StateUsage()
+	k.advanceTo(1000)
+	var before, during bytes.Buffer
+	encode := func(v *tableView, to *bytes.Buffer) {
+		w := bufio.NewWriter(to)
+		require.NoError(t, errors.Join(v.write(w), w.Flush()))
+		v.close()
+	}
+	first, _ := k.s.tables[slices.IndexFunc(k.s.tables, isAnchorTable)].view()
+	second, _ := k.s.tables[slices.IndexFunc(k.s.tables, isAnchorTable)].view()
+	encode(first, &before)
+	anchor(operationsPerCompaction)
+	require.Less(t, len(k.s.anchors.blocks), minBlocksToCompact)
+	k.advanceTo(1500)
+	require.Len(t, k.s.anchors.rows, operationsPerCompaction)
+	encode(second, &during)
+	require.Equal(t, before.Bytes(), during.Bytes())
+
+	require.NoError(t, k.s.Rollback(version))
+	require.Equal(t, root, k.s.Root())
+	require.Equal(t, used, k.s.StateUsage())
+}
+
+func isAnchorTable(t anyTable) bool {
+	_, ok := t.(*tableStore[anchorKey, Anchor])
+	return ok
 }
 
 // Under random transactions, only the declared types may add to the state, and then only within the budget. A replica

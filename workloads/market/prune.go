@@ -65,9 +65,13 @@ func (s *State) pruneEpochs(id ID, epoch, from, judged uint32) {
 }
 
 // scheduleServicePruning schedules an ended service for pruning after the retention period, but not before all its
-// providers' stakes are unlocked.
+// providers' stakes are unlocked. With a budget, the retention begins only then.
 func (s *State) scheduleServicePruning(id ID) {
-	s.schedulePruning(id, max(addSat(s.Now(), s.param(TRetain)), s.lastOfferRemoval(id)))
+	if s.hasBudget() {
+		s.scheduleExpiry(max(s.Now(), s.lastOfferRemoval(id)), ExpirePrune|retiredFlag, id)
+		return
+	}
+	s.scheduleExpiry(max(addSat(s.Now(), s.param(TRetain)), s.lastOfferRemoval(id)), ExpirePrune, id)
 }
 
 // lastOfferRemoval returns when the last offer for an ended service is deleted, or 0 if the service has no offers.

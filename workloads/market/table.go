@@ -366,4 +366,5 @@ type anyTable interface {
 	clear()
 	unreleasedEntries() int
 	trim()
+	compact() bool
 }

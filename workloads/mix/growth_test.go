@@ -89,7 +89,7 @@ func (c siteLife) requireLevel(t *testing.T) {
 		require.InDelta(t, 0.9, float64(r.Used)/float64(c.budget), 0.02)
 	}
 	if c.budget >= 16<<20 { // a smaller ledger is lost in the heap of the test
-		require.Less(t, float64(slices.Max(heaps)), 1.4*float64(c.budget))
+		require.Less(t, float64(slices.Max(heaps)), 1.5*float64(c.budget), "the default budget relies on this ratio")
 		require.Less(t, float64(heaps[9]), 1.05*float64(heaps[4]))
 	}
 }

@@ -193,7 +193,8 @@ func (l *Ledger) countEndedObject(c *census, e expiry) {
 		p.ended = min(e.deadline-min(e.deadline, retention), l.budget.time)
 	}
 	add := func(hasEnded bool, acct, bytes uint64) {
-		if hasEnded {
+		c.addIf(hasEnded && p.ended > l.now, acct, bytes) // a service that still holds stake
+		if hasEnded && p.ended <= l.now {
 			p.account, p.bytes = acct, bytes
 			c.addHistory(p)
 		}

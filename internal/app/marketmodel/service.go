@@ -476,8 +476,10 @@ func (l *Ledger) endService(v *service) {
 			l.endOffer(v, acct)
 		}
 	}
-	if l.rulesVersion > 2 {
-		l.schedulePruning(max(l.pruneTime(), l.lastStakeRelease(v)), market.ExpirePrune, v.id)
+	if l.budget.hasStarted {
+		l.scheduleExpiry(max(l.now, l.lastStakeRelease(v)), market.ExpirePrune|retired, v.id)
+	} else if l.rulesVersion > 2 {
+		l.scheduleExpiry(max(l.pruneTime(), l.lastStakeRelease(v)), market.ExpirePrune, v.id)
 	}
 }
 
