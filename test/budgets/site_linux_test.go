@@ -40,7 +40,8 @@ type application struct {
 	protocol string
 	// flags are passed to "cluster up". configure, if set, is a command that follows.
 	flags, configure string
-	budgetBytes      uint64
+	// maxUsedBytes bounds the state once it is full.
+	budgetBytes, maxUsedBytes uint64
 	// memoryLimit applies to each replica and portal, and to the commands that back up and restore the state.
 	memoryLimit int64
 	// load runs until ctx is done. It returns an error if the application misbehaves.
@@ -68,7 +69,7 @@ func runFullSite(t *testing.T, app application) {
 	s.await("the budget is reached", fillTimeout, func() bool { return app.isFull(s.usage()) })
 	t.Logf("full after %v: %s", time.Since(began).Round(time.Second), s.usage().Describe())
 	s.await("the load has lasted long enough", *duration, func() bool {
-		require.LessOrEqual(t, s.usage().UsedBytes, app.budgetBytes)
+		require.LessOrEqual(t, s.usage().UsedBytes, app.maxUsedBytes)
 		return time.Since(began) >= *duration
 	})
 	t.Logf("after %v: %s", time.Since(began).Round(time.Second), s.usage().Describe())
@@ -87,7 +88,7 @@ func runFullSite(t *testing.T, app application) {
 	height := restored.statuses()[0].Said.Height
 	restored.startLoad()
 	restored.await("the restored cluster serves", testenv.Hang, func() bool {
-		return restored.statuses()[0].Said.Height > height+100
+		return restored.statuses()[0].Said.Height > height+500 // more than a ledger's ticks alone would add
 	})
 	require.Equal(t, app.budgetBytes, restored.usage().BudgetBytes)
 	require.Greater(t, restored.usage().UsedBytes, app.budgetBytes/2)

@@ -50,13 +50,14 @@ var recordsApp = edgebft.NewStoreApplication("records", func(s *edgebft.Store, o
 }, nil, nil)
 
 var fullStore = application{
-	protocol:    "rbft",
-	flags:       fmt.Sprint("--workload records --clients ", writerCount),
-	configure:   fmt.Sprintf("cluster upgrade --set state_budget=%dB", storeBudget),
-	budgetBytes: storeBudget,
-	memoryLimit: 4 * storeBudget, // three times the budget, as the manual advises, and the program itself
-	load:        writeRecords,
-	isFull:      func(s *usageview.Status) bool { return s.UsedBytes > storeBudget*99/100 },
+	protocol:     "rbft",
+	flags:        fmt.Sprint("--workload records --clients ", writerCount),
+	configure:    fmt.Sprintf("cluster upgrade --set state_budget=%dB", storeBudget),
+	budgetBytes:  storeBudget,
+	maxUsedBytes: storeBudget,
+	memoryLimit:  4 * storeBudget, // three times the budget, as the manual advises, and the program itself
+	load:         writeRecords,
+	isFull:       func(s *usageview.Status) bool { return s.UsedBytes > storeBudget*99/100 },
 }
 
 // writeRecords adds records under new names, and deletes records only after a refusal. The store therefore stays full,
