@@ -60,7 +60,8 @@ func (s *State) shortestRetention() uint64 {
 }
 
 // pruneAtTick deletes up to ExpiryBatch objects whose retention has ended, and further history while the state fills
-// more than nine tenths of the budget. The last tenth lets most transactions add rows without pruning.
+// more than nine tenths of the budget, or an account nine tenths of its share. The last tenth lets most transactions add
+// rows without pruning.
 func (s *State) pruneAtTick() {
 	s.startBudget(budgetDelayTicks)
 	if !s.hasBudget() {
@@ -75,6 +76,9 @@ func (s *State) pruneAtTick() {
 		c := m.Expired(s.param(TRetain))
 		if c == nil && s.usedBytes(m) > mulDiv(s.param(StateBudget), 9, 10) {
 			c = m.Victim(s.param(MinRetain))
+		}
+		if c == nil {
+			c = m.VictimAbove(mulDiv(s.param(StateBudget)/accountsPerBudget, 9, 10), s.param(MinRetain))
 		}
 		if c == nil {
 			return
@@ -102,6 +106,9 @@ func (s *State) applyWithinBudget(r *rule, p Payload) Code {
 	prunes := uint64(minPrunesPerTransaction)
 	for _, g := range grown {
 		prunes += (m.TotalOf(g.account) - g.before) / bytesPerPrune
+	}
+	if p.Type() == TypeVoterEnrol { // the seat counts for the client, who must not keep voters out by filling its share
+		grown = nil
 	}
 	tryPrune := func(c *usage.Charge) bool {
 		if c == nil || prunes == 0 {

@@ -47,16 +47,17 @@ const (
 	chargeAnchor
 	chargeEvent
 	chargeLink
+	chargeParcel
 )
 
 const (
 	// linksKept is the number of a device's latest ownership transfers that are never pruned.
 	linksKept = 16
-	// escrowEvents is the number of parcel events for which an escrow reserves room.
+	// escrowEvents is the number of changes of custody for which an escrow reserves room.
 	escrowEvents = 16
-	// ungrantedFeatures stands for an account in the charges of features that only an owner has set. Their rows do not
-	// name that owner.
-	ungrantedFeatures = math.MaxUint64
+	// escrowEventsKept is the number of a parcel's latest events that are not history while it has a locked escrow. The
+	// consignee identifies the shipper by them, and they stop a carrier from recording an event twice.
+	escrowEventsKept = 1024
 )
 
 // usedBytes returns the size of the state that counts against the budget. It omits the tables whose size is constant,
@@ -75,14 +76,12 @@ func (s *State) meterTables(m *meter) {
 	meterTable(m, s.models, func(_ ID, v *Model) usage.Charge { return current(v.OEM, modelBytes) })
 	meterTable(m, s.devices, func(id ID, d *Device) usage.Charge {
 		topics := uint64(len(s.index.topicsByDevice[id]))
-		return current(d.Owner, deviceBytes+m.readingsKept*readingBytes+topics*topicBytes)
+		features := s.index.ungrantedFeatureCounts[id]
+		return current(d.Owner, deviceBytes+m.readingsKept*readingBytes+topics*topicBytes+features*featureBytes)
 	})
 	meterTable(m, s.ownershipLinks, s.linkCharge)
 	meterTable(m, s.features, func(k partyKey, v *Feature) usage.Charge {
-		if v.Granted == 0 {
-			return current(ungrantedFeatures, featureBytes)
-		}
-		return current(s.devices.get(k.object).OEM, featureBytes)
+		return currentIf(v.Granted != 0, s.devices.get(k.object).OEM, featureBytes)
 	})
 	meterTable(m, s.grants, func(k partyKey, g *Grant) usage.Charge {
 		return usage.Charge{
@@ -91,7 +90,11 @@ func (s *State) meterTables(m *meter) {
 	})
 	meterTable(m, s.anchors, s.anchorCharge)
 	meterTable(m, s.auctions, func(_ ID, a *Auction) usage.Charge {
-		return currentIf(a.isLive(), a.Requester, auctionBytes+grantBytes+uint64(a.Bids)*bidBytes)
+		return currentIf(a.isLive(), a.Requester, auctionBytes+grantBytes)
+	})
+	// A bid counts for its bidder while the auction is live. Otherwise a requester could fill its share to keep rivals out.
+	meterTable(m, s.bids, func(k partyKey, _ *Bid) usage.Charge {
+		return currentIf(s.auctions.get(k.object).isLive(), k.party, bidBytes)
 	})
 	meterTable(m, s.channels, func(_ ID, v *Channel) usage.Charge {
 		return currentIf(v.State != ChannelClosed, v.Payer, channelBytes)
@@ -100,25 +103,22 @@ func (s *State) meterTables(m *meter) {
 		return currentIf(v.State != ServiceEnded, v.Client, s.runningServiceBytes(v))
 	})
 	meterTable(m, s.offers, func(k partyKey, _ *Offer) usage.Charge { return current(k.party, offerBytes) })
-	meterTable(m, s.parcels, func(_ ID, v *Parcel) usage.Charge { return current(v.Custodian, parcelBytes) })
-	meterTable(m, s.events, func(k partyKey, e *ParcelEvent) usage.Charge {
-		return usage.Charge{
-			Account: e.Party, Bytes: eventBytes, Class: usage.History, Ended: e.Time,
-			Kind: chargeEvent, ID: k.object, Number: k.party,
+	meterTable(m, s.parcels, func(id ID, v *Parcel) usage.Charge {
+		c := current(v.Custodian, parcelBytes)
+		if v.Kept == v.Events { // the row names the custodian, so it stays for the whole retention
+			c.Class, c.Ended, c.Kind, c.ID = usage.Retained, v.Due, chargeParcel, id
 		}
+		return c
 	})
+	meterTable(m, s.events, s.eventCharge)
 	meterTable(m, s.shipments, func(_ ID, v *Shipment) usage.Charge {
 		return currentIf(v.State == ShipmentLocked, v.Buyer, escrowBytes+parcelBytes+(escrowEvents+3)*eventBytes)
 	})
 	meterTable(m, s.sessions, func(_ ID, v *Session) usage.Charge {
 		return currentIf(v.State < SessionClosed, v.Driver, sessionBytes)
 	})
-	meterTable(m, s.slots, func(_ ID, v *Slot) usage.Charge {
-		if v.State == SlotArchived {
-			return current(v.Operator, slotBytes)
-		}
-		return current(v.Operator, slotBytes+uint64(v.Traders)*orderBytes)
-	})
+	meterTable(m, s.slots, func(_ ID, v *Slot) usage.Charge { return current(v.Operator, slotBytes) })
+	meterTable(m, s.orders, func(k partyKey, _ *Order) usage.Charge { return current(k.party, orderBytes) })
 	meterTable(m, s.insurancePolicies, func(_ ID, v *Cover) usage.Charge {
 		return currentIf(v.isLive(), v.Insurer, coverBytes)
 	})
@@ -135,10 +135,10 @@ func current(account, bytes uint64) usage.Charge {
 	return usage.Charge{Account: account, Bytes: uint32(min(bytes, math.MaxUint32))}
 }
 
-// currentIf returns no charge for an object that has ended. The object's entry in the expiry table then has the charge,
-// because only the entry has the time of the end.
-func currentIf(isLive bool, account, bytes uint64) usage.Charge {
-	if !isLive {
+// currentIf returns no charge unless the condition holds. The charge of an object that has ended belongs to its entry in
+// the expiry table, because only the entry has the time of the end.
+func currentIf(condition bool, account, bytes uint64) usage.Charge {
+	if !condition {
 		return usage.Charge{}
 	}
 	return current(account, bytes)
@@ -181,14 +181,8 @@ func (s *State) endedObjectCharge(kind ExpiryKind, id ID) usage.Charge {
 		if v := s.insurancePolicies.get(id); v != nil {
 			return history(!v.isLive(), v.Insurer, coverBytes)
 		}
-	// A market's slots reserve it for their operator, and a parcel's row names its custodian. Both therefore stay for the
-	// whole retention.
-	case ExpireSlot:
+	case ExpireSlot: // a market's slots reserve it for their operator, so they stay for the whole retention
 		if v := s.slots.get(id); v != nil && v.State == SlotArchived && len(s.index.tradersBySlot[id]) == 0 {
-			return usage.Charge{Class: usage.Retained}
-		}
-	case ExpireParcel:
-		if v := s.parcels.get(id); v != nil && v.Kept == v.Events {
 			return usage.Charge{Class: usage.Retained}
 		}
 	}
@@ -253,4 +247,36 @@ func (s *State) linkCharge(k linkKey, v *Link) usage.Charge {
 		c.Class, c.Ended, c.Kind, c.ID, c.Number = usage.History, later.Time, chargeLink, k.device, uint64(k.hop)
 	}
 	return c
+}
+
+func (s *State) hasLockedEscrow(parcel ID) bool {
+	v := s.shipments.get(parcel)
+	return v != nil && v.State == ShipmentLocked
+}
+
+func (s *State) eventCharge(k partyKey, e *ParcelEvent) usage.Charge {
+	c := current(e.Party, eventBytes)
+	if !s.hasLockedEscrow(k.object) || s.events.get(partyKey{k.object, k.party + escrowEventsKept}) != nil {
+		c.Class, c.Ended, c.Kind, c.ID, c.Number = usage.History, e.Time, chargeEvent, k.object, k.party
+	}
+	return c
+}
+
+// remeasureParts marks the rows whose charges depend on whether an auction or an escrow is live. It is called for each
+// entry that is added to the expiry table or removed from it, because that happens whenever such an object ends.
+func (s *State) remeasureParts(k expiryKey) {
+	if s.meter == nil {
+		return
+	}
+	switch k.kind &^ retiredFlag {
+	case ExpirePrune:
+		for _, bidder := range s.index.biddersByAuction[k.id] {
+			remeasure(s.bids, partyKey{k.id, bidder})
+		}
+	case ExpirePurchaseOrder:
+		v, _ := read(s.parcels, k.id)
+		for n := v.Events - min(v.Events-v.Kept, escrowEventsKept); n < v.Events; n++ {
+			remeasure(s.events, partyKey{k.id, n})
+		}
+	}
 }

@@ -62,7 +62,7 @@ func TestFloodRemovesItsOwnHistoryFirst(t *testing.T) {
 	}
 	require.True(t, k.hasChannel(honest))
 	require.False(t, k.hasChannel(first))
-	require.Len(t, k.s.channels.rows, 1+minStateBudget/accountsPerBudget/channelBytes)
+	require.Len(t, k.s.channels.rows, 2+minStateBudget/accountsPerBudget*9/10/channelBytes)
 }
 
 func TestLargestHistoryMakesRoomForOthers(t *testing.T) {
@@ -119,7 +119,9 @@ func TestOneAccountCannotUseUpTheBudget(t *testing.T) {
 			return k.do("alice", &TopicPut{Device: k.deviceID("d1"), Topic: Hash(numberedKey(i)), Kind: Public})
 		},
 		"features of an owner": func(k *kit, i uint64) Code {
-			return k.do("alice", &FeatureUnlock{k.deviceID("d1"), uint16(i), 5, 0})
+			code := k.do("alice", &FeatureUnlock{k.deviceID("d1"), uint16(i), 5, 0})
+			require.GreaterOrEqual(k.t, k.s.currentMeter().TotalOf(accountNamed("alice")), i*featureBytes)
+			return code
 		},
 		"features of a maker": func(k *kit, i uint64) Code {
 			return k.do("oem", &FeatureUnlock{k.deviceID("d1"), uint16(i), 5, 0})
@@ -193,6 +195,60 @@ func TestFullLedgerFinishesAnAuction(t *testing.T) {
 	require.Empty(t, a.s.grants.rows)
 }
 
+func TestFullShareKeepsNoBidderOrTraderOut(t *testing.T) {
+	a := newAuctionFixture(testWithRules{t, budgetRulesVersion}, AuctionOpen{}, withParam(StateBudget, minStateBudget),
+		func(g *Genesis) {
+			for i := range g.Accounts {
+				g.Accounts[i].Roles |= MarketOp | OEM
+			}
+		})
+	requester := a.s.auctions.get(a.id).Requester
+	name := trialParties[requester]
+	a.mustSend(name, &SlotOpen{1, 1, 100, 10, 40})
+	for i := 0; a.s.currentMeter().TotalOf(requester)+bidBytes <= minStateBudget/accountsPerBudget; i++ {
+		a.s.models.put(fill16(byte(0x80+i)), Model{OEM: requester})
+	}
+	a.monitor = Monitor{}
+	require.Equal(t, ErrShareFull, a.openChannel(name))
+	a.commit(OK, "p1", 2000, 3000)
+	a.mustSend("p2", &EnergyOrder{1, 1, Buy, 2000, 20})
+}
+
+func TestEscrowKeepsItsParcelsLatestEvents(t *testing.T) {
+	k := newBudgetKit(t, withParam(StateBudget, 8<<20))
+	k.mustSend("alice", event(1, Commissioning, 0))
+	for i := range uint64(escrowEventsKept + 4) {
+		p := event(0, SensorReporting, 0)
+		p.EventHash = Hash(numberedKey(i))
+		require.Equal(t, OK, CodeOf(k.s.Apply(dummySignedTx(t, accountNamed("alice"), 2+i, p), acceptAll)))
+	}
+	k.monitor = Monitor{}
+	historicEvents := func() uint64 { return k.s.StateUsage().History / eventBytes }
+	version := k.s.Version()
+	k.mustSend("bob", &ShipmentEscrow{kitParcel, accountNamed("bob"), 1000, 8000, 80, 0, 0})
+	require.EqualValues(t, 5, historicEvents())
+	k.mustSend("alice", event(2, Shipping, accountNamed("bob")))
+	require.EqualValues(t, 6, historicEvents())
+	k.advanceTo(8000)
+	require.EqualValues(t, escrowEventsKept+6+1, historicEvents(), "the escrow is history too")
+	require.NoError(t, k.s.Rollback(version+1))
+	require.EqualValues(t, 5, historicEvents())
+	require.NoError(t, k.s.Rollback(version))
+	require.EqualValues(t, escrowEventsKept+5, historicEvents())
+}
+
+func TestParcelFromBeforeTheBudgetIsPruned(t *testing.T) {
+	k := newKit(testWithRules{t, budgetRulesVersion}, withParam(TRetain, 100))
+	k.mustSend("alice", event(1, Commissioning, 0))
+	k.advanceTo(1000)
+	require.Equal(t, []int{1, 0}, []int{len(k.s.parcels.rows), len(k.s.events.rows)})
+	k.setParam(StateBudget, minStateBudget)
+	for range budgetDelayTicks + 1 {
+		k.advanceTo(k.s.Now() + 1)
+	}
+	require.Empty(t, k.s.parcels.rows)
+}
+
 func TestFullLedgerDeliversAnEscrowedParcel(t *testing.T) {
 	k := newBudgetKit(t)
 	k.mustSend("bob", &ShipmentEscrow{kitParcel, accountNamed("bob"), 1000, hourMS, 80, 1000, accountNamed("alice")})
@@ -208,7 +264,7 @@ func TestFullLedgerDeliversAnEscrowedParcel(t *testing.T) {
 	k.mustSend("dave", event(3, Receiving, 0))
 	k.mustSend("dave", report(4))
 	k.mustReject(ErrStateFull, "dave", report(5))
-	for number := byte(5); number <= escrowEvents; number++ {
+	for number := byte(5); number <= escrowEvents+1; number++ {
 		k.mustSend("dave", event(number, Shipping, accountNamed("bob")))
 	}
 	k.mustReject(ErrStateFull, "dave", event(99, Shipping, accountNamed("bob")))

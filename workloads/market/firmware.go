@@ -59,6 +59,6 @@ func (s *State) featureUnlock(p *FeatureUnlock) Code {
 	if owner && p.Price == 0 {
 		v.Until = p.Until
 	}
-	s.features.put(k, v)
+	s.features.replace(k, v)
 	return OK
 }

@@ -28,7 +28,7 @@ const (
 // isValid reports whether an entry of the expiry table can have this kind.
 func (k ExpiryKind) isValid() bool {
 	switch k &^ retiredFlag {
-	case ExpirePrune, ExpireSession, ExpireSlot, ExpirePurchaseOrder, ExpireParcel, ExpireCover:
+	case ExpirePrune, ExpireSession, ExpireSlot, ExpirePurchaseOrder, ExpireCover:
 		return true
 	}
 	return k >= ExpireAuctionClose && k <= ExpireCover
@@ -65,6 +65,12 @@ func (s *State) prune(c *usage.Charge) {
 		s.pruneOldestEvent(id)
 	case chargeLink:
 		s.ownershipLinks.del(linkKey{id, s.prunedLinks(id, s.devices.get(id))})
+	case chargeParcel:
+		if s.hasLockedEscrow(id) {
+			s.parcels.mut(id).Due = max(s.shipments.get(id).Deadline, s.Now()+1)
+		} else {
+			s.parcels.del(id)
+		}
 	default:
 		kind := ExpiryKind(c.Kind)
 		s.unscheduleExpiry(c.Number, kind, id)
@@ -89,12 +95,6 @@ func (s *State) pruneEndedObject(kind ExpiryKind, id ID) {
 		s.insurancePolicies.del(id)
 	case ExpireSlot:
 		s.slots.del(id)
-	case ExpireParcel:
-		if v := s.shipments.get(id); v != nil && v.State == ShipmentLocked {
-			s.rescheduleExpiry(&s.parcels.mut(id).Due, max(v.Deadline, s.Now()+1), ExpireParcel|retiredFlag, id)
-			return
-		}
-		s.parcels.del(id)
 	}
 }
 

@@ -39,6 +39,8 @@ type index struct {
 	tradersBySlot      map[ID][]uint64     // accounts with orders, by energy slot, ascending
 	operatorsByMarket  map[uint32][]uint64 // by energy market, ascending, with one entry per slot
 	policiesByDevice   map[ID][]ID         // insurance policies that watch a device's readings, ascending
+	// ungrantedFeatureCounts counts, by device, the features that only an owner has set.
+	ungrantedFeatureCounts map[ID]uint64
 
 	peers []federation.Pair // ascending
 }
@@ -64,6 +66,7 @@ func (x *index) reset() {
 	x.sessionByConnector = make(map[partyKey]ID)
 	x.tradersBySlot = make(map[ID][]uint64)
 	x.policiesByDevice = make(map[ID][]ID)
+	x.ungrantedFeatureCounts = make(map[ID]uint64)
 }
 
 // attach registers the table callbacks that maintain the index.
@@ -153,17 +156,39 @@ func (x *index) attach(s *State) {
 		if k.kind&retiredFlag == 0 {
 			x.expiryQueue.Load(k)
 		}
+		s.remeasureParts(k)
 	}
-	s.expiryEntries.onRemove = func(k expiryKey, _ *struct{}) { x.expiryQueue.Delete(k) }
+	s.expiryEntries.onRemove = func(k expiryKey, _ *struct{}) {
+		x.expiryQueue.Delete(k)
+		s.remeasureParts(k)
+	}
 	x.attachTier2(s)
 }
 
 // attachTier2 registers the index callbacks for the tables of tier 2. The callbacks do not run when a row is modified
-// in place. A row must therefore be replaced when a session releases its connector, and when an insurance policy is
-// first paid or ends.
+// in place. A row must therefore be replaced when a session releases its connector, when an insurance policy is first
+// paid or ends, and when a feature changes.
 func (x *index) attachTier2(s *State) {
-	s.events.onAdd = func(k partyKey, e *ParcelEvent) { x.parcelEvents[eventKey{k.object, e.EventHash}] = true }
-	s.events.onRemove = func(k partyKey, e *ParcelEvent) { delete(x.parcelEvents, eventKey{k.object, e.EventHash}) }
+	s.events.onAdd = func(k partyKey, e *ParcelEvent) {
+		x.parcelEvents[eventKey{k.object, e.EventHash}] = true
+		remeasure(s.events, partyKey{k.object, k.party - escrowEventsKept})
+	}
+	s.events.onRemove = func(k partyKey, e *ParcelEvent) {
+		delete(x.parcelEvents, eventKey{k.object, e.EventHash})
+		remeasure(s.events, partyKey{k.object, k.party - escrowEventsKept})
+	}
+	s.features.onAdd = func(k partyKey, v *Feature) {
+		if v.Granted == 0 {
+			x.ungrantedFeatureCounts[k.object]++
+			remeasure(s.devices, k.object)
+		}
+	}
+	s.features.onRemove = func(k partyKey, v *Feature) {
+		if v.Granted == 0 {
+			x.ungrantedFeatureCounts[k.object]--
+			remeasure(s.devices, k.object)
+		}
+	}
 	s.orders.onAdd = func(k partyKey, _ *Order) { addChild(x.tradersBySlot, k.object, k.party, cmp.Compare[uint64]) }
 	s.orders.onRemove = func(k partyKey, _ *Order) { removeChild(x.tradersBySlot, k.object, k.party, cmp.Compare[uint64]) }
 	s.slots.onAdd = func(k ID, v *Slot) {

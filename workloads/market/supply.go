@@ -53,17 +53,27 @@ func (s *State) epcisAnchor(p *EpcisAnchor) Code {
 	v.Events++
 	escrow := s.escrowOf(id)
 	s.applyEventToEscrow(id, &e)
-	s.usesReservedRoom = escrow.hasRoomForEvent(s.escrowOf(id), v, &e)
+	s.usesReservedRoom = escrow.State == ShipmentLocked && s.hasBudget() && s.escrowHasRoom(id, &escrow, &e)
 	return OK
 }
 
-// hasRoomForEvent reports whether an escrow has reserved room for a new event of its parcel. It has room for the three
-// events that decide the payment, and for changes of custody while the parcel has few events. The argument "after" is
-// the escrow after the event. Both escrows are zero unless they are locked.
-func (v *Shipment) hasRoomForEvent(after Shipment, parcel *Parcel, e *ParcelEvent) bool {
-	decidesPayment := after.State != v.State || after.Shipper != v.Shipper || v.Excursions == 0 && after.Excursions > 0
-	changesCustody := e.BizStep == Commissioning || e.BizStep == Shipping || e.BizStep == Receiving
-	return v.State == ShipmentLocked && (decidesPayment || changesCustody && parcel.Events-parcel.Kept <= escrowEvents)
+// escrowHasRoom reports whether an escrow has reserved room for its parcel's newest event. It has room for the three
+// events that decide the payment, and for escrowEvents changes of custody among the latest escrowEventsKept events.
+func (s *State) escrowHasRoom(id ID, before *Shipment, newest *ParcelEvent) bool {
+	after := s.shipments.get(id)
+	if after.State != before.State || after.Shipper != before.Shipper || before.Excursions == 0 && after.Excursions > 0 {
+		return true
+	}
+	if newest.BizStep == SensorReporting {
+		return false
+	}
+	v, changes := s.parcels.get(id), 0
+	for n := v.Events - min(v.Events-v.Kept, escrowEventsKept); n < v.Events; n++ {
+		if s.events.get(partyKey{id, n}).BizStep != SensorReporting {
+			changes++
+		}
+	}
+	return changes <= escrowEvents
 }
 
 // mayRecordEvent reports whether the sender may record this event. A parcel in transit accepts another shipping event,
@@ -201,7 +211,8 @@ func (s *State) pruneParcelEvents(id ID) {
 	}
 }
 
-// pruneOldestEvent deletes a parcel's oldest event. A ledger with a budget retires the parcel with its last event.
+// pruneOldestEvent deletes a parcel's oldest event. With a budget, the retention of the parcel itself counts from the
+// time of its last event.
 func (s *State) pruneOldestEvent(id ID) {
 	v := s.parcels.mut(id)
 	k := partyKey{id, v.Kept}
@@ -209,7 +220,8 @@ func (s *State) pruneOldestEvent(id ID) {
 	v.Before = NextEvent(v.Before, id, e)
 	v.Kept++
 	if v.Kept == v.Events && s.hasBudget() {
-		s.rescheduleExpiry(&v.Due, e.Time, ExpireParcel|retiredFlag, id)
+		s.unscheduleExpiry(v.Due, ExpireParcel, id)
+		v.Due = e.Time
 	}
 	s.events.del(k)
 }

@@ -77,9 +77,9 @@ func (l *Ledger) victimOf(c *census, acct uint64) *prunable {
 	return l.firstAged(c.history, market.MinRetain, func(p prunable) bool { return p.account == acct })
 }
 
-// victim returns the oldest history of the first of the eight largest holders of history that has some old enough, and
-// otherwise the oldest history of all.
-func (l *Ledger) victim(c *census) *prunable {
+// victimAbove returns the oldest history of the first of the eight largest holders of history that exceeds a limit and
+// has some old enough.
+func (l *Ledger) victimAbove(c *census, limit uint64) *prunable {
 	held := make(map[uint64]uint64)
 	for _, p := range c.history {
 		held[p.account] += p.bytes
@@ -88,14 +88,19 @@ func (l *Ledger) victim(c *census) *prunable {
 		return cmp.Or(cmp.Compare(held[b], held[a]), cmp.Compare(a, b))
 	})
 	for _, acct := range largest[:min(len(largest), 8)] {
-		if p := l.victimOf(c, acct); p != nil {
+		if p := l.victimOf(c, acct); p != nil && c.byAccount[acct] > limit {
 			return p
 		}
 	}
-	return l.firstAged(c.history, market.MinRetain, anyObject)
+	return nil
 }
 
-// pruneAfterTick prunes what is past its retention, and then history down to 90 % of the budget.
+// victim prefers the largest holders of history, and otherwise returns the oldest history of all.
+func (l *Ledger) victim(c *census) *prunable {
+	return cmp.Or(l.victimAbove(c, 0), l.firstAged(c.history, market.MinRetain, anyObject))
+}
+
+// pruneAfterTick prunes what is past its retention, and then history down to 90 % of the budget and of each share.
 func (l *Ledger) pruneAfterTick() {
 	l.startBudget(64)
 	for n := uint64(0); l.enforcesBudget() && n < l.currentParam(market.ExpiryBatch); n++ {
@@ -104,6 +109,7 @@ func (l *Ledger) pruneAfterTick() {
 		if p == nil && c.used > mulDiv(l.currentParam(market.StateBudget), 9, 10) {
 			p = l.victim(c)
 		}
+		p = cmp.Or(p, l.victimAbove(c, mulDiv(l.currentParam(market.StateBudget)/4, 9, 10)))
 		if p == nil {
 			return
 		}
@@ -150,8 +156,10 @@ func (l *Ledger) makeRoom(before *census, p market.Payload) market.Code {
 		if uint64(len(l.accounts))*accountSize > budget/4 {
 			return market.ErrShareFull
 		}
-	case *market.KeyDeliver:
-		grown = nil // the auction has reserved the winner's grant
+	case *market.KeyDeliver, *market.AuctionClose, *market.AwardCancel, *market.DeviceRevoke:
+		grown = nil // an auction that ends passes its bids to its requester, and the reserved grant to its winner
+	case *market.VoterEnrol:
+		grown = nil
 	}
 	tryPrune := func(victim *prunable) bool {
 		if victim == nil || attempts == 0 {

@@ -5,7 +5,6 @@
 package marketmodel
 
 import (
-	"math"
 	"slices"
 
 	"github.com/edgebft/edgebft/workloads/market"
@@ -48,6 +47,7 @@ const (
 	kindAnchor
 	kindEvent
 	kindLink
+	kindParcel
 	// retired is added to the kind of an expiry that only records when its object ended.
 	retired market.ExpiryKind = 0x80
 )
@@ -83,11 +83,7 @@ func (l *Ledger) takeCensus() *census {
 	l.countRegistry(c)
 	l.countLiveObjects(c)
 	for _, v := range l.parcels {
-		c.add(v.custodian, parcelSize)
-		for i, e := range v.events {
-			number := v.prunedEventCount + uint64(i)
-			c.addHistory(prunable{e.time, e.party, number, kindEvent, v.id, eventSize, func() { l.dropOldestEvent(v) }})
-		}
+		l.countParcel(c, v)
 	}
 	for e := range l.expiryQueue {
 		l.countEndedObject(c, e)
@@ -95,6 +91,30 @@ func (l *Ledger) takeCensus() *census {
 	slices.SortFunc(c.history, comparePrunable)
 	slices.SortFunc(c.retained, comparePrunable)
 	return c
+}
+
+func (l *Ledger) countParcel(c *census, v *parcel) {
+	escrow := l.shipments[v.id]
+	isLocked := escrow != nil && escrow.state == market.ShipmentLocked
+	c.add(v.custodian, parcelSize)
+	for i, e := range v.events {
+		if isLocked && i+1024 >= len(v.events) {
+			c.add(e.party, eventSize)
+			continue
+		}
+		number := v.prunedEventCount + uint64(i)
+		c.addHistory(prunable{e.time, e.party, number, kindEvent, v.id, eventSize, func() { l.dropOldestEvent(v) }})
+	}
+	if len(v.events) > 0 {
+		return
+	}
+	c.retained = append(c.retained, prunable{v.idleSince, v.custodian, 0, kindParcel, v.id, parcelSize, func() {
+		if isLocked {
+			v.idleSince = max(l.now+1, escrow.terms.Deadline)
+		} else {
+			delete(l.parcels, v.id)
+		}
+	}})
 }
 
 func (l *Ledger) countRegistry(c *census) {
@@ -108,7 +128,7 @@ func (l *Ledger) countRegistry(c *census) {
 		c.add(d.owner, deviceSize+l.currentParam(market.ReadingsKept)*readingSize)
 		for _, f := range d.features {
 			c.addIf(f.Granted != 0, d.maker, featureSize)
-			c.addIf(f.Granted == 0, math.MaxUint64, featureSize)
+			c.addIf(f.Granted == 0, d.owner, featureSize)
 		}
 		for hop := d.prunedLinkCount; hop < len(d.links); hop++ {
 			if hop+16 >= len(d.links) {
@@ -134,7 +154,10 @@ func (l *Ledger) countRegistry(c *census) {
 
 func (l *Ledger) countLiveObjects(c *census) {
 	for _, a := range l.auctions {
-		c.addIf(a.isLive(), a.requester, auctionSize+grantSize+uint64(len(a.bids))*bidSize)
+		c.addIf(a.isLive(), a.requester, auctionSize+grantSize)
+		for bidder := range a.bids {
+			c.addIf(a.isLive(), bidder, bidSize)
+		}
 	}
 	for _, v := range l.channels {
 		c.addIf(v.state != market.ChannelClosed, v.payer, channelSize)
@@ -153,7 +176,9 @@ func (l *Ledger) countLiveObjects(c *census) {
 	}
 	for _, s := range l.slots {
 		c.add(s.operator, slotSize)
-		c.addIf(s.state != market.SlotArchived, s.operator, uint64(len(s.traders))*orderSize)
+		for trader := range s.traders {
+			c.add(trader, orderSize)
+		}
 	}
 	for _, p := range l.policies {
 		c.addIf(p.isLive(), p.insurer, policySize)
@@ -220,10 +245,6 @@ func (l *Ledger) countEndedObject(c *census, e expiry) {
 		if s := l.slots[e.id]; s.state == market.SlotArchived && len(s.traders) == 0 {
 			c.retained = append(c.retained, p)
 		}
-	case market.ExpireParcel:
-		if len(l.parcels[e.id].events) == 0 {
-			c.retained = append(c.retained, p)
-		}
 	}
 }
 
@@ -231,7 +252,7 @@ func (l *Ledger) countEndedObject(c *census, e expiry) {
 func (l *Ledger) pruneEnded(e expiry) {
 	delete(l.expiryQueue, e)
 	kind := e.kind &^ retired
-	v, escrow := l.services[e.id], l.shipments[e.id]
+	v := l.services[e.id]
 	switch {
 	case kind == market.ExpirePrune && v != nil && len(v.offers) > 0:
 		l.scheduleExpiry(max(l.now+1, l.lastStakeRelease(v)), kind|retired, e.id)
@@ -239,10 +260,6 @@ func (l *Ledger) pruneEnded(e expiry) {
 		delete(l.auctions, e.id)
 		delete(l.channels, e.id)
 		delete(l.services, e.id)
-	case kind == market.ExpireParcel && escrow != nil && escrow.state == market.ShipmentLocked:
-		l.scheduleExpiry(max(l.now+1, escrow.terms.Deadline), kind|retired, e.id)
-	case kind == market.ExpireParcel:
-		delete(l.parcels, e.id)
 	default:
 		l.expire(expiry{e.deadline, kind, e.id})
 	}

@@ -115,6 +115,7 @@ func (l *Ledger) expire(e expiry) {
 	case market.ExpirePurchaseOrder:
 		l.expireShipment(l.shipments[e.id])
 	case market.ExpireParcel:
+		l.parcels[e.id].idleSince = e.deadline
 		l.pruneEvents(l.parcels[e.id])
 	case market.ExpireCover:
 		l.expirePolicy(l.policies[e.id])

@@ -15,6 +15,7 @@ type parcel struct {
 	contents                    parcelContents
 	eventChainHead              market.Hash // head of the hash chain of all events
 	events                      []event     // events that have not been pruned
+	idleSince                   uint64      // when the retention of a parcel without events began
 	prunedEventCount            uint64
 }
 
@@ -26,6 +27,7 @@ type parcelContents struct {
 type event struct {
 	hash        market.Hash
 	time, party uint64
+	isReport    bool // of a sensor
 }
 
 // shipment is the escrow that holds the payment for a parcel.
@@ -122,16 +124,16 @@ func (l *Ledger) epcisAnchor(p *market.EpcisAnchor) market.Code {
 	}
 	v.eventChainHead = hash("BFTMKT/event/v1", v.id, v.eventChainHead, acct, uint16(p.BizStep), p.Disposition, p.EventHash, p.ReadPoint, p.EventTime, l.now)
 	if len(v.events) == 0 {
-		l.cancelAllExpiries(market.ExpireParcel, v.id)
 		l.scheduleExpiry(l.pruneTime(), market.ExpireParcel, v.id)
 	}
-	v.events = append(v.events, event{p.EventHash, l.now, acct})
+	v.events = append(v.events, event{p.EventHash, l.now, acct, p.BizStep == market.SensorReporting})
 	if s := l.shipments[v.id]; s != nil && s.state == market.ShipmentLocked {
 		before := *s
 		l.applyEventToEscrow(s, p)
 		decides := s.state != before.state || s.shipper != before.shipper ||
 			before.temperatureExcursionCount == 0 && s.temperatureExcursionCount == 1
-		l.usesReservedRoom = l.now < s.terms.Deadline && (decides || p.BizStep != market.SensorReporting && len(v.events) <= 16)
+		handovers := slices.DeleteFunc(slices.Clone(v.events[max(len(v.events)-1024, 0):]), func(e event) bool { return e.isReport })
+		l.usesReservedRoom = l.now < s.terms.Deadline && (decides || p.BizStep != market.SensorReporting && len(handovers) <= 16)
 	}
 	return market.OK
 }
@@ -170,7 +172,7 @@ func (l *Ledger) pruneEvents(v *parcel) {
 func (l *Ledger) dropOldestEvent(v *parcel) {
 	if len(v.events) == 1 && l.budget.hasStarted {
 		l.cancelAllExpiries(market.ExpireParcel, v.id)
-		l.scheduleExpiry(v.events[0].time, market.ExpireParcel|retired, v.id)
+		v.idleSince = v.events[0].time
 	}
 	v.events = v.events[1:]
 	v.prunedEventCount++

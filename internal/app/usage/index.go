@@ -208,6 +208,19 @@ func (x *Index) Victim(minRetention uint64) (victim *Charge) {
 	return x.ifAged(oldest, minRetention)
 }
 
+// VictimAbove is like VictimOf, for the first account whose charges exceed a limit among those with the most history.
+func (x *Index) VictimAbove(limit, minRetention uint64) (victim *Charge) {
+	candidates := 0
+	x.ranking.Scan(func(a *account) bool {
+		if a.bytes > limit {
+			victim = x.ifAged(a.head, minRetention)
+		}
+		candidates++
+		return victim == nil && candidates < maxCandidates
+	})
+	return victim
+}
+
 // Report returns the index's sums, without a budget.
 func (x *Index) Report() Report {
 	const maxReachMS = math.MaxInt64 / uint64(time.Millisecond)

@@ -32,7 +32,7 @@ func TestIndexDependsOnlyOnItsChargesAndTheTime(t *testing.T) {
 			rebuilt.Add(c)
 		}
 		answers := func(x *Index) []any {
-			return []any{x.Report(), x.TotalOf(3), x.Victim(age), x.VictimOf(3, age), x.Expired(age)}
+			return []any{x.Report(), x.TotalOf(3), x.Victim(age), x.VictimOf(3, age), x.VictimAbove(5, age), x.Expired(age)}
 		}
 		require.Equal(t, answers(rebuilt), answers(x), "step %d", step)
 	}

@@ -416,6 +416,16 @@ func (b *bidder) followAuctions(ctx context.Context) error {
 // actOnPhase performs the bidder's action for the current phase of an auction.
 func (b *bidder) actOnPhase(ctx context.Context, x bid, a auction) error {
 	log := b.Logger.With("device", fmt.Sprintf("%x", x.Device), "bid", x.Amount)
+	if a.Phase == "" { // the auction is pruned, but a winner still has its grant
+		var g grant
+		err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/grants/%x/%d", x.Device, b.account.Number), &g)
+		if err != nil && !isNotFound(err) {
+			return err
+		}
+		if g.Ref == x.Auction {
+			a.Phase, a.Winner = "delivered", b.account.Number
+		}
+	}
 	if a.Phase != "commit" && a.Phase != "reveal" {
 		missed, err := b.missedReveal(ctx, x, &a)
 		if err != nil {

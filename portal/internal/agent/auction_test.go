@@ -16,6 +16,7 @@ import (
 
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -35,8 +36,8 @@ func (s *deviceFixture) bidUntil(event string, a Auction) (last BidUpdate, err e
 }
 
 // newAuctionFixture returns a deviceFixture whose ledger time equals the portal's clock.
-func newAuctionFixture(t *testing.T, rules uint8) *deviceFixture {
-	s := newDeviceFixture(t, rules)
+func newAuctionFixture(t *testing.T, rules uint8, params ...market.GenesisParam) *deviceFixture {
+	s := newDeviceFixture(t, rules, params...)
 	s.setClock(1, 0)
 	require.NoError(t, s.syncDevice(1, Device{Least: 500, Hour: 500, Term: time.Hour}))
 	return s
@@ -97,6 +98,27 @@ func TestAuctionRaisesWindowsAndReportsAMissedReveal(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, BidUpdate{Event: "unrevealed", Device: device, Fine: 100}, u)
 	}
+}
+
+func TestBidderRecognisesAWinWhoseAuctionIsPruned(t *testing.T) {
+	s, file := newAuctionFixture(t, 5, market.GenesisParam{Key: market.TRetain}), filepath.Join(t.TempDir(), "bids")
+	bid := func(event string, a Auction) {
+		a.Bids = file
+		u, err := s.bidUntil(event, a)
+		require.Equal(t, event, u.Event, err)
+	}
+	bid("placed", Auction{Devices: []market.ID{s.device}, Bid: 900, Commit: time.Hour, Reveal: time.Hour})
+	s.setClock(2, 90*time.Minute)
+	bid("revealed", Auction{})
+	s.setClock(3, 3*time.Hour)
+	var device market.Device
+	s.Ledger.View(func(v *ledger.View) { device, _ = v.Device(s.device) })
+	owner, err := client.New(s.url).Account(t.Context(), seedOf(1))
+	require.NoError(t, err)
+	_, err = owner.Send(t.Context(), &market.KeyDeliver{Auction: device.LiveAuction, SealedKey: make([]byte, market.SealedSize)})
+	require.NoError(t, err)
+	s.setClock(4, 3*time.Hour+time.Second)
+	bid("", Auction{}) // it tries the key, which is invalid, instead of reporting "unsold"
 }
 
 func TestAccessSignsTerms(t *testing.T) {

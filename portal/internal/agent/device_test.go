@@ -31,10 +31,10 @@ type deviceFixture struct {
 
 const plugSource = "mqtt://source.invalid/t" // never dialled
 
-func newDeviceFixture(t *testing.T, rules uint8) *deviceFixture {
+func newDeviceFixture(t *testing.T, rules uint8, params ...market.GenesisParam) *deviceFixture {
 	scheme := auth.RealApp()
 	g := &market.Genesis{
-		Chain: 7, Rules: rules, F: 1, Replicas: []uint64{11, 12, 13, 14},
+		Chain: 7, Rules: rules, F: 1, Replicas: []uint64{11, 12, 13, 14}, Params: params,
 		Models: []market.GenesisModel{{ID: market.ID{1}, Model: market.Model{OEM: 4}}},
 	}
 	for _, n := range []uint64{1, 2, 3, 4, 5, 11, 12, 13, 14} {

@@ -185,10 +185,12 @@ func (w *provider) makeOffer(ctx context.Context, s *service, list []service, of
 		}
 		return false, nil
 	}
-	return true, w.sendOffer(ctx, s, p, more-min(more, self.FreeStake))
+	err = w.sendOffer(ctx, s, p, more-min(more, self.FreeStake))
+	return w.offerSentOrEnded[s.Service], err
 }
 
-// sendOffer deposits any stake that the account lacks, and then submits the offer.
+// sendOffer deposits any stake that the account lacks, and then submits the offer. If the ledger has no room for the
+// offer, the next refresh tries again.
 func (w *provider) sendOffer(ctx context.Context, s *service, p *market.ProviderOffer, missing uint64) error {
 	log := w.loggerWithTerms(s)
 	if s.IntervalMS > uint64(s.EpochMS) {
@@ -203,6 +205,9 @@ func (w *provider) sendOffer(ctx context.Context, s *service, p *market.Provider
 		}
 	}
 	if _, err := w.account.Send(ctx, p); err != nil {
+		if rejectedWith(err, market.ErrStateFull, market.ErrShareFull) {
+			w.offerSentOrEnded[s.Service] = false
+		}
 		return logRejection(log, "no offer", err)
 	}
 	log.Info("offered", "price", p.Price, "stake", p.Stake)
