@@ -116,6 +116,11 @@ func (s *Sim) log(e *env, m protocols.WireMessage, kind logKind) {
 		r.size += int32(held.size - held.syncedSize)
 		held.job, held.syncedSize = nil, held.size
 		l.proc.stats.LogBytes += uint64(held.size)
+		l.proc.stats.SnapshotBytes += uint64(held.size)
+	}
+	switch m.(type) {
+	case protocols.StateHolder, interface{ HoldsSmallState() }:
+		l.proc.stats.SnapshotBytes += uint64(len(body))
 	}
 	if s.cfg.Wire {
 		r.content = &rawRecord{msgType: mt, body: append([]byte(nil), body...), state: held}

@@ -75,6 +75,8 @@ type NodeStats struct {
 	SendQueued, BusTime int64
 	// Records and LogBytes count the logged records and their bytes. Fsyncs counts the syncs started.
 	Records, LogBytes, Fsyncs uint64
+	// SnapshotBytes is the part of LogBytes in records that hold a snapshot.
+	SnapshotBytes uint64
 	// Drops is indexed by DropReason. The sender counts DropSendQueue, DropCrash and DropUnknown; the receiver counts
 	// the rest.
 	Drops       [NumDropReasons]uint64

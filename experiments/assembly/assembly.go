@@ -278,6 +278,8 @@ type Crew struct {
 	// OnMutant, if set, is called with each message that an adversary has mutated and authenticated anew, and with the
 	// name of the changed field.
 	OnMutant func(mutant protocols.WireMessage, field string)
+	// OnStateChange, if set, is like protocols.Config.OnStateChange, for all replicas.
+	OnStateChange func(replica protocols.NodeID, app protocols.Application)
 }
 
 // Load drives one client process.
@@ -311,7 +313,7 @@ func (a *Assembly) Build(c Crew) error {
 	if a.Sim, err = netsim.New(k); err != nil {
 		return err
 	}
-	if err := a.addReplicas(c.Checker); err != nil {
+	if err := a.addReplicas(c.Checker, c.OnStateChange); err != nil {
 		return err
 	}
 	if err := a.addClients(&c); err != nil {
@@ -380,7 +382,9 @@ func (a *Assembly) addReplica(c protocols.Config, host netsim.HostID, adversary 
 }
 
 // addReplicas puts the replicas, their twins and the agents on their hosts.
-func (a *Assembly) addReplicas(checker *observe.Checker) error {
+func (a *Assembly) addReplicas(
+	checker *observe.Checker, onStateChange func(protocols.NodeID, protocols.Application),
+) error {
 	a.Hosts = make([]netsim.HostID, a.Scenario.Machines())
 	for i := range a.Hosts {
 		if first := a.firstReplicaOnHost(i); first < i {
@@ -402,6 +406,14 @@ func (a *Assembly) addReplicas(checker *observe.Checker) error {
 			// set of clock agents, so the agent must keep running after its replica has left.
 			if g.Beside == c.Self && !a.removesReplica(c.Self) {
 				g.Attach(&c)
+			}
+		}
+		if self, ofAgent := c.Self, c.OnStateChange; onStateChange != nil {
+			c.OnStateChange = func(app protocols.Application) {
+				if ofAgent != nil {
+					ofAgent(app)
+				}
+				onStateChange(self, app)
 			}
 		}
 		if err := a.addReplica(c, a.Hosts[i], a.adversaryOf[c.Self], false); err != nil {

@@ -3,12 +3,17 @@
 package deploy
 
 import (
+	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/usage"
 	"github.com/edgebft/edgebft/experiments/result"
+	appusage "github.com/edgebft/edgebft/internal/app/usage"
+	"github.com/edgebft/edgebft/internal/app/usageview"
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
@@ -50,4 +55,37 @@ func (d *loadRun) diskBytesPerRequest(p *observations, requests int64) *result.F
 	}
 	per := result.FixedRatio(sum, requests*int64(len(d.monitor.replicas)))
 	return &per
+}
+
+// storageUsage returns what the replicas have stored in the measured window.
+func (d *loadRun) storageUsage(p *observations) *usage.Storage {
+	from, to := &p.atWindowStart, &p.atWindowEnd
+	w := &usage.Storage{
+		GatewayRequests: to.gatewayRequests - from.gatewayRequests, RequestBytes: to.submittedBytes - from.submittedBytes,
+		TransactionBytes: to.transactionBytes - from.transactionBytes, StateBefore: from.state, StateAfter: to.state,
+	}
+	var busiest uint64
+	for i, f := range d.monitor.replicas {
+		if i >= len(from.diskBytesWritten) || min(from.diskBytesWritten[i], to.diskBytesWritten[i]) < 0 || f.restartCount > 0 {
+			return w
+		}
+		busiest = max(busiest, uint64(to.diskBytesWritten[i]-from.diskBytesWritten[i]))
+	}
+	w.MaxLogBytes = &busiest
+	return w
+}
+
+// pollStateUsage returns the report of the first correct replica that is up, or nil if it does not count its state.
+func (w *monitor) pollStateUsage(ctx context.Context) *appusage.Report {
+	i := slices.IndexFunc(w.replicas, (*nodePoller).isCorrectAndUp)
+	var status struct {
+		StateUsage *usageview.Status `json:"state_usage"`
+	}
+	if i < 0 || !w.replicas[i].getJSON(ctx, "/status", &status) || status.StateUsage == nil {
+		return nil
+	}
+	if status.StateUsage.UsedBytes == 0 { // a marketplace counts its state only if it has a budget
+		return nil
+	}
+	return &appusage.Report{Used: status.StateUsage.UsedBytes, History: status.StateUsage.HistoryBytes}
 }

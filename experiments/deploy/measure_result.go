@@ -159,6 +159,7 @@ func (d *loadRun) reportCost(r *result.Result, p *observations) {
 	d.addPricedHosts(&w, p)
 	w.Report(r, d.scenario)
 	r.Cost.WrittenBytesPerReq = d.diskBytesPerRequest(p, r.Committed)
+	d.storageUsage(p).Report(r, d.scenario)
 	if dropped > 0 {
 		r.Labels = append(r.Labels, fmt.Sprintf("%d messages of replicas were lost on the way", dropped))
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	appusage "github.com/edgebft/edgebft/internal/app/usage"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
@@ -59,7 +60,10 @@ type counterSnapshot struct {
 	submittedBytes      uint64 // bytes of submitted operations
 	unresponsiveMembers []int  // members that did not respond
 	diskBytesWritten    []int64
-	servedByInstance    shares.Counts // number of device transactions that each protocol instance served
+	transactionBytes    uint64 // like submittedBytes, but before gateways bundle them
+	gatewayRequests     uint64
+	state               *appusage.Report // nil unless the replicas count their state
+	servedByInstance    shares.Counts    // number of device transactions that each protocol instance served
 }
 
 // replicaCounters returns the counters of a replica, or zeros if it joined after the snapshot.
@@ -98,6 +102,7 @@ func (d *loadRun) takeCounterSnapshot(ctx context.Context) counterSnapshot {
 			m.submittedBytes += st.Bytes
 		})
 	}
+	m.transactionBytes, m.gatewayRequests = m.submittedBytes, relayed.Requests
 	if len(d.gateways) > 0 {
 		m.submittedBytes = relayed.Bytes // with gateways, replicas store only the gateways' requests
 	}
@@ -107,6 +112,7 @@ func (d *loadRun) takeCounterSnapshot(ctx context.Context) counterSnapshot {
 		}
 		m.diskBytesWritten = append(m.diskBytesWritten, d.testbed.diskBytesWritten(f.id))
 	}
+	m.state = d.monitor.pollStateUsage(ctx)
 	return m
 }
 

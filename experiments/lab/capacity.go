@@ -67,6 +67,8 @@ type capacityOutput struct {
 	Crashed []int  `json:"crashed,omitempty"`
 	Rule    string `json:"rule,omitempty"`
 	Command string `json:"command,omitempty"`
+	// Lifetime describes the specified number of devices if it fits, and otherwise the capacity.
+	Lifetime *capacity.Lifetime `json:"lifetime,omitempty"`
 }
 
 type capacityCase struct {

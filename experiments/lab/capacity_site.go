@@ -85,6 +85,11 @@ func (o *CapacityOptions) reportSiteCapacity(
 		fits := int64(site.Asked) <= out.Devices
 		out.Fits = &fits
 	}
+	if out.At != nil {
+		if out.Lifetime, err = site.Lifetime(ctx, o.newRunner(w, c), out.advisedDevices()); err != nil {
+			return err
+		}
+	}
 	if w.JSON {
 		err = w.printJSON(out)
 	} else {
@@ -150,5 +155,16 @@ func (c *capacityOutput) conclusion() (text string) {
 			text += "The search stopped there to save time; it continues if the number of devices is left out.\n"
 		}
 	}
+	if c.Lifetime != nil {
+		text += fmt.Sprintf("\nIn the long run, with %d devices:\n%s", c.advisedDevices(), c.Lifetime.Describe())
+	}
 	return text
+}
+
+// advisedDevices returns the specified number of devices if it fits, and otherwise the capacity.
+func (c *capacityOutput) advisedDevices() int {
+	if c.Fits != nil && *c.Fits {
+		return c.Asked.Devices
+	}
+	return int(c.Devices)
 }

@@ -61,6 +61,8 @@ func TestChooseWritesSiteThatItSimulated(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "10 devices on 10 radios, through 2 portals", c.Site.Shape.String())
 	require.Equal(t, c.Site.Shape, result.ShapeOf(s))
+	require.Equal(t, 2, c.Lifetime.History.BoardGB)
+	require.Positive(t, c.Lifetime.Card.BytesPerDay)
 
 	c, err = choose("1ms")
 	require.Equal(t, exit.Liveness, exit.Code(err))

@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 	"github.com/edgebft/edgebft/experiments/internal/topofile"
 	"github.com/edgebft/edgebft/experiments/internal/tune"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
@@ -57,6 +58,8 @@ type chooseOutput struct {
 	// the site's simulation with a crash.
 	Site    *choose.SiteAdvice `json:"site,omitempty"`
 	Command string             `json:"command,omitempty"`
+	// Lifetime is set if a protocol is recommended for a site.
+	Lifetime *capacity.Lifetime `json:"lifetime,omitempty"`
 
 	// Boards is set if the machines' radios differ.
 	Boards []advisedBoard `json:"boards,omitempty"`
@@ -177,8 +180,26 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	}
 	if c.Site != nil {
 		c.Command = simCommand(c.Cluster, c.Site.Trial)
+		if c.Lifetime, err = simulateLifetime(ctx, w, catalog, need, c.Cluster); err != nil {
+			return err
+		}
 	}
 	return c.print(w, advice, nil)
+}
+
+// simulateLifetime returns what the site in a scenario file needs in the long run.
+func simulateLifetime(
+	ctx context.Context, w IO, c *scenario.Catalog, need *choose.Need, file string,
+) (*capacity.Lifetime, error) {
+	s, err := scenario.Load(file)
+	if err != nil {
+		return nil, err
+	}
+	site, err := capacity.NewSite(c, s, capacity.NewRule("p99", need.Latency.Std()), need.Interval.Std())
+	if err != nil {
+		return nil, err
+	}
+	return site.Lifetime(ctx, new(CapacityOptions).newRunner(w, c), need.Devices)
 }
 
 // announceChooseDuration prints the expected duration of the cells that have no result yet.
@@ -281,6 +302,9 @@ func (c *chooseOutput) print(w IO, a *choose.Advice, verdict error) error {
 	if c.Protocol != "" {
 		fmt.Fprintf(w.Out, "\n%s: %s; %s\n", c.Protocol, a.Best.Verdict(), c.Why)
 		printBoards(w.Out, c.Boards)
+		if c.Lifetime != nil {
+			fmt.Fprint(w.Out, c.Lifetime.Describe())
+		}
 		fmt.Fprintf(w.Out, "results  %s\nreport   %s\n", c.Results, filepath.Join(c.Results, "report.html"))
 		if !c.hasRadioSettings {
 			fmt.Fprintf(w.Out, "start    edgebft cluster up --scenario %s\n", c.Cluster)

@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/sweep"
+	"github.com/edgebft/edgebft/internal/measure/lifetime"
 )
 
 func printResult(w IO, r *result.Result) error {
@@ -68,6 +69,7 @@ func printResult(w IO, r *result.Result) error {
 		{"signatures, verifications per request", formatShort(r.Cost.SignPerReq) + ", " + formatShort(r.Cost.VerifyPerReq)},
 	}...)
 	rows = append(rows, channelRows(r)...)
+	rows = append(rows, storageRows(r.Storage)...)
 	rows = append(rows, priceRows(&r.Cost)...)
 	if r.Sim != nil {
 		rows = append(rows, []string{"simulated", fmt.Sprintf("%s s in %s s, %s events/s", formatShort(r.Sim.VirtualS), formatShort(r.Sim.WallS), formatShort(r.Sim.EventsPerS))},
@@ -114,6 +116,22 @@ func printResult(w IO, r *result.Result) error {
 		return err
 	}
 	return writeTraffic(w.Out, r.Traffic)
+}
+
+// storageRows describes the growth of the state and the disk writes. Only an application whose state grows needs them.
+func storageRows(s *result.Storage) (rows [][]string) {
+	if s == nil {
+		return nil
+	}
+	if g := s.State; g != nil {
+		rows = append(rows, []string{"state growth per request", fmt.Sprintf("%.0f bytes of memory; history: %.0f",
+			g.BytesPerReq.Float(), g.HistoryBytesPerReq.Float())})
+	}
+	if s.LogBytesPerDay != nil && s.SnapshotBytesPerDay != nil {
+		rows = append(rows, []string{"a replica writes per day", fmt.Sprintf("%s, plus %s once the state is large",
+			lifetime.FormatGB(*s.LogBytesPerDay), lifetime.FormatGB(*s.SnapshotBytesPerDay))})
+	}
+	return rows
 }
 
 // recoveryRows describes the latency before and after a crash.

@@ -100,6 +100,8 @@ type Result struct {
 
 	Gossip *Gossip `json:"gossip,omitempty" doc:"dissemination of content to members outside the committee"`
 
+	Storage *Storage `json:"storage,omitempty" doc:"disk writes per day, and growth of the state; absent for federations"`
+
 	Federation *Federation `json:"federation,omitempty" doc:"sites, uplinks and remote payments of a federation"`
 
 	// The field Derived holds the values that were derived from the topology, such as timeouts and the number of clients.

@@ -14,7 +14,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
+	appusage "github.com/edgebft/edgebft/internal/app/usage"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/measure/lifetime"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/protocols"
@@ -47,6 +49,11 @@ type counters struct {
 	operationBytes                       uint64 // bytes of submitted operations
 	clientLinkBytes                      uint64 // bytes on the links of clients, in both directions
 	gossip                               gossip.Counters
+
+	logBytesByReplica []uint64 // what a real replica would write, without snapshots
+	gatewayRequests   uint64
+	transactionBytes  uint64           // like operationBytes, but before gateways bundle them
+	state             *appusage.Report // nil unless the application counts its state
 }
 
 func (x *run) readCounters() counters {
@@ -56,6 +63,7 @@ func (x *run) readCounters() counters {
 		macsByReplica: make([]uint64, x.s.Machines()), cpuByReplica: make([]int64, x.s.Machines()), cpuByHost: perHost(),
 		syncTimeByHost: perHost(), sentBytesByHost: perHost(), receivedBytesByHost: perHost(),
 		busTimeByHost: perHost(), channels: st.Channels, radios: st.Radios, uplinks: st.Uplinks, messageTypes: st.Types,
+		logBytesByReplica: make([]uint64, x.s.Machines()), state: x.stateUsage(),
 	}
 	for _, l := range x.loads {
 		if !l.isByzantine {
@@ -65,7 +73,9 @@ func (x *run) readCounters() counters {
 			c.payload.add(&st)
 		}
 	}
+	c.transactionBytes = c.operationBytes
 	if g := x.workload.Gateways; g != nil {
+		c.gatewayRequests = g.Stats().Requests
 		c.operationBytes = g.Stats().Bytes // the replicas store the gateways' requests, not the devices'
 		for _, id := range g.Gateways() {
 			c.fullTimeByPortal = append(c.fullTimeByPortal, x.portalWindows.FullTime(id))
@@ -100,6 +110,7 @@ func (x *run) readCounters() counters {
 			if p := x.Costs.Replica(x.Place(int(n.ID))); p != nil {
 				c.syncTimeByHost[n.Host] += p.DiskTime(int64(n.Fsyncs), int64(n.Records), int64(n.LogBytes)) / 1000
 			}
+			c.logBytesByReplica[n.ID] = lifetime.LogBytes(n.LogBytes-n.SnapshotBytes, n.Records, n.Fsyncs)
 			c.macsByReplica[n.ID] = n.Ops[protocols.OpMAC] + n.Ops[protocols.OpMACVerify]
 			c.cpuNanos += n.CPU
 			c.cpuByReplica[n.ID] = n.CPU
@@ -189,6 +200,7 @@ func (x *run) measure(from, to counters) *result.Outcome {
 	}
 	sort.SliceStable(r.Faults, func(i, j int) bool { return r.Faults[i].FromS < r.Faults[j].FromS })
 	x.usage().Report(r, s)
+	x.storageUsage(from, to).Report(r, s)
 	x.gossip.Report(r, from.gossip, to.gossip, s.Window.Measure.Std(), x.Costs.Charged())
 	r.Labels = append(r.Labels, cpuCostLabels(x.Costs)...)
 	if x.timelineFull {

@@ -87,7 +87,8 @@ type run struct {
 	changeHardware     func(*assembly.Assembly) // changes the hardware of a rerun; may be nil
 	windowCounters     []counters               // counters at the start and at the end of the measurement window
 	portalWindows      portalsim.Windows
-	adaptive           *adaptiveWindow // nil once the window is final
+	applications       []protocols.Application // by replica; nil in a federation
+	adaptive           *adaptiveWindow         // nil once the window is final
 
 	// The remaining fields are used only for a ledger of a federation, or for the federation's single-cluster baseline.
 	ledger        *fedsim.Ledger
@@ -210,6 +211,10 @@ func (x *run) build(c *scenario.Catalog) error {
 	crew := assembly.Crew{Process: x.newProcessLoad, Primary: func() protocols.NodeID { return x.progress.primary }}
 	crew.Observers = x.newObservers()
 	crew.Checker = x.checker
+	if x.ledger == nil {
+		x.applications = make([]protocols.Application, s.Machines())
+		crew.OnStateChange = func(replica protocols.NodeID, app protocols.Application) { x.applications[replica] = app }
+	}
 	if x.history != nil {
 		crew.Ordered = func(client protocols.NodeID, op []byte) { x.history.Beside(x.Sim.Now(), client, op) }
 	}

@@ -221,6 +221,9 @@ func stateRecordOf(c checkpoint, blocks []Block) protocols.WireMessage {
 	}
 }
 
+// HoldsSmallState marks the record as a snapshot, for a simulator's statistics.
+func (*StateRecord) HoldsSmallState() {}
+
 func (m *StateRecord) state() *State {
 	if m.deferredSnapshot.state != nil {
 		return Attached(nil, m.deferredSnapshot)

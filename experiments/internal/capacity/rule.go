@@ -71,6 +71,9 @@ func (x Rule) Failure(r *result.Result) string {
 	case !r.Validity.Valid:
 		return "invalid: " + strings.Join(r.Validity.Reasons, "; ")
 	}
+	if h := historyOf(r); h != nil && h.BoardGB == 0 {
+		return h.Describe()
+	}
 	return ""
 }
 

@@ -5,6 +5,7 @@ package capacity_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,6 +51,7 @@ func TestRuleNamesEachFailure(t *testing.T) {
 		"backlog grows":             func(r *result.Result) { r.Steady.Saturated, r.Recovery.AfterMS.P50 = true, 9e8 },
 		"no latency":                func(r *result.Result) { r.Recovery.AfterMS.Count = 0 },
 		"invalid":                   func(r *result.Result) { r.Validity.Valid = false },
+		"outgrows boards":           func(r *result.Result) { r.Storage = &result.Storage{State: &result.StateGrowth{Bytes: 1 << 30}} },
 	} {
 		r := passingResult()
 		change(r)
@@ -137,4 +139,44 @@ func TestLeaderCrashesIfPortalHasItsOwnBoard(t *testing.T) {
 	site := newSite(t, "radios=4", "portals=1", "gateways.place=own")
 	require.Equal(t, []int{0}, site.Crashed())
 	require.Equal(t, []string{"no portal crashes, because the portals have their own boards"}, site.Notes(4, 4))
+}
+
+func TestHistoryCountsTheDevicesOfASiteOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		devices    int
+		registered int64
+		fits       bool
+	}{
+		"registrations are not growth":     {1000, 100, true},
+		"other transactions replace them":  {1000, 500, false},
+		"the site's devices need room too": {100_000, 100, false},
+	} {
+		r := passingResult()
+		r.Clients, r.Committed, r.OfferedTPS = c.devices, 1000, result.FixedRatio(3000, 1)
+		r.Outcomes = []result.WorkloadOutcome{{Name: "devices_registered", Count: c.registered}}
+		r.Storage = &result.Storage{State: &result.StateGrowth{
+			BytesPerReq: result.FixedRatio(2000, 1), HistoryBytesPerReq: result.FixedRatio(150, 1),
+		}}
+		require.Equal(t, c.fits, oneSecondRule.Failure(r) == "", name)
+	}
+}
+
+func TestLifetimeProposesTheIntervalOnlyIfItHelps(t *testing.T) {
+	for name, c := range map[string]struct {
+		devices int
+		limit   time.Duration
+		want    string
+	}{
+		"light load":  {20, time.Second, "five years\n"},
+		"usual load":  {1000, time.Second, "or set options.bundle_interval=350ms"},
+		"tight limit": {1000, 200 * time.Millisecond, "breaks the latency limit\n"},
+	} {
+		site := newSite(t, "topology=lan", "radios=4")
+		site.Limit = c.limit
+		l, err := site.Lifetime(t.Context(), simulate, c.devices)
+		require.NoError(t, err)
+		require.Contains(t, l.Describe(), "boards with 2 GB keep", name)
+		require.Contains(t, l.Describe(), c.want, name)
+		require.Equal(t, c.devices > 20, strings.Contains(l.Describe(), "SSD"), name)
+	}
 }

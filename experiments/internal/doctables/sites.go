@@ -29,8 +29,9 @@ var markedSitesPattern = regexp.MustCompile(`(?m)^<!-- sites\n((?s:.*?))-->\n((?
 // siteMarker describes a table with one site per row. The sites are simulated with the defaults of "edgebft capacity".
 // A row that sets a number of devices shows the trial with that number. Any other row shows the site's capacity.
 type siteMarker struct {
-	Set  []string `key:"set" doc:"scenario keys of all rows, as for --set"`
-	Rows []struct {
+	Lifetime bool     `key:"lifetime" doc:"show the history and the disk writes instead of the trial; every row needs devices"`
+	Set      []string `key:"set" doc:"scenario keys of all rows, as for --set"`
+	Rows     []struct {
 		Title string   `key:"title"`
 		Set   []string `key:"set"`
 	} `key:"rows"`
@@ -39,8 +40,12 @@ type siteMarker struct {
 const siteHeader = "\n| site | devices | radios | p50, ms | p99, ms | outage, s | p99 after, ms | verdict |\n" +
 	"|---|--:|--:|--:|--:|--:|--:|---|\n"
 
+const lifetimeHeader = "\n| site | devices | board, GB | history, minutes | GB a day | with the interval |\n" +
+	"|---|--:|--:|--:|--:|--:|\n"
+
 type siteRow struct {
-	title string
+	title         string
+	showsLifetime bool
 	*capacity.Site
 }
 
@@ -62,7 +67,7 @@ func readSiteRows(path, yaml string) (rows []siteRow, err error) {
 		if err != nil {
 			return nil, err
 		}
-		rows = append(rows, siteRow{row.Title, site})
+		rows = append(rows, siteRow{row.Title, m.Lifetime, site})
 	}
 	return rows, nil
 }
@@ -77,6 +82,34 @@ func (x siteRow) markdown(p *capacity.Probe) string {
 		}
 	}
 	return "| " + strings.Join(fields, " | ") + " | " + cmp.Or(p.Failure, "passes") + " |\n"
+}
+
+// lifetimeMarkdown simulates the site, and returns its row in a table with lifetimeHeader.
+func (x siteRow) lifetimeMarkdown(ctx context.Context) (string, error) {
+	l, err := x.Lifetime(ctx, simulateSite, x.Asked)
+	if err != nil {
+		return "", err
+	}
+	fields := []string{
+		x.title, display.Decimals(float64(x.Asked), 0), fmt.Sprint(l.History.BoardGB),
+		display.Decimals(float64(l.History.ReachS)/60, 0), display.Decimals(float64(l.Card.BytesPerDay)/1e9, 1), "-",
+	}
+	if paced := l.Card.PacedBytesPerDay; paced > 0 {
+		fields[len(fields)-1] = display.Decimals(float64(paced)/1e9, 1)
+	}
+	return "| " + strings.Join(fields, " | ") + " |\n", nil
+}
+
+// siteMarkdown returns the row of a site.
+func (r *recorder) siteMarkdown(ctx context.Context, x siteRow) (string, error) {
+	if x.showsLifetime {
+		return x.lifetimeMarkdown(ctx)
+	}
+	p, err := r.measureSite(ctx, x)
+	if err != nil {
+		return "", err
+	}
+	return x.markdown(p), nil
 }
 
 func simulateSite(ctx context.Context, s *scenario.Scenario) (*result.Result, error) {
@@ -131,12 +164,15 @@ func rewriteSites(ctx context.Context, r *recorder, path string) error {
 			return err
 		}
 		table := siteHeader
+		if len(rows) > 0 && rows[0].showsLifetime {
+			table = lifetimeHeader
+		}
 		for _, row := range rows {
-			p, err := r.measureSite(ctx, row)
+			line, err := r.siteMarkdown(ctx, row)
 			if err != nil {
 				return fmt.Errorf("%s: %s: %w", path, row.title, err)
 			}
-			table += row.markdown(p)
+			table += line
 		}
 		text = text[:at[4]] + table + text[at[5]:]
 	}

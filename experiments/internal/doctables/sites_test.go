@@ -27,6 +27,12 @@ func TestSitesAreCurrent(t *testing.T) {
 		require.NoError(t, err)
 		printed := parseMarkdownTable(table[2])[1:]
 		require.Len(t, printed, len(rows))
+		if rows[0].showsLifetime {
+			line, err := rows[0].lifetimeMarkdown(t.Context())
+			require.NoError(t, err)
+			require.Contains(t, table[2], line, "run make tables TABLES='%s'", page)
+			continue
+		}
 		devices, err := strconv.Atoi(strings.ReplaceAll(printed[0][1], ",", ""))
 		require.NoError(t, err)
 		seed := int64(1)
