@@ -225,6 +225,10 @@ func (x *trial) playParcel() {
 	if x.runAdversary(); taken() || order() != OK {
 		x.checkBlockingIsPaidAndTemporary("the parcel", order)
 	}
+	if exists && x.s.hasBudget() && x.s.parcels.get(id) == nil { // it was idle for longer than the retention
+		exists = false
+		x.expectPayment("alice", "", HoldPrice.Default())
+	}
 	if !exists {
 		x.mustSucceed("alice", event(Commissioning, 0))
 	}
