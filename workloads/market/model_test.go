@@ -102,6 +102,8 @@ func TestTheModelAgreesOnTheBudget(t *testing.T) {
 					require.NoError(t, judge.Err())
 				}
 				require.NotZero(t, rejected)
+				last := changes[len(changes)-1]
+				require.Equal(t, last.value, judge.Param(last.key))
 			})
 		}
 	}
