@@ -67,8 +67,10 @@ func parseParamValue(key market.Param, text string) (uint64, error) {
 		return value, nil
 	case key == market.StateBudget:
 		var size strict.Bytes
-		err = size.ParseScalar(text)
-		return uint64(size), err
+		if err := size.ParseScalar(text); err != nil || size >= 0 {
+			return uint64(size), err
+		}
+		return 0, fmt.Errorf("the size %q is negative", text)
 	}
 	return 0, fmt.Errorf("%q is not a whole number", text)
 }
