@@ -36,7 +36,9 @@ func (c Chance) Verify(x protocols.SigCheck) bool { return c.c.verify(x) }
 // SetParam returns the administrators' transaction that changes a parameter from the operation after the next.
 func (c Chance) SetParam(p Param, value uint64) []byte {
 	k := c.c.kit
-	admin := func(name string) Signer { return Signer{RoleAdmin, accountNamed(name), c.c.privateSeed(accountNamed(name))} }
+	admin := func(name string) Signer {
+		return Signer{RoleAdmin, accountNamed(name), c.c.privateSeed(accountNamed(name))}
+	}
 	op, err := Sign(k.scheme, k.envelope("admin1"), &ParamSet{p, value, k.s.Position() + 2},
 		admin("admin1"), admin("admin2"))
 	require.NoError(k.t, err)

@@ -74,8 +74,12 @@ func TestTheModelAgreesOnTheBudget(t *testing.T) {
 		"tight":            {{0, market.StateBudget, 100_000}, {0, market.MinRetain, 300}},
 		"short retentions": {{0, market.StateBudget, 70_000}, {0, market.MinRetain, 1}, {0, market.TRetain, 3000}},
 		"started later": {
-			{0, market.MinRetain, 2000}, {200, market.TRetain, 90_000}, {500, market.StateBudget, 120_000},
-			{1200, market.TRetain, 5000}, {1300, market.ReadingsKept, 128}, {1400, market.StateBudget, 66_000},
+			{0, market.MinRetain, 2000},
+			{200, market.TRetain, 90_000},
+			{500, market.StateBudget, 120_000},
+			{1200, market.TRetain, 5000},
+			{1300, market.ReadingsKept, 128},
+			{1400, market.StateBudget, 66_000},
 		},
 	} {
 		for seed := range uint64(*budgetSeedCount) {
