@@ -92,7 +92,8 @@ func (s *State) meterTables(m *meter) {
 	meterTable(m, s.auctions, func(_ ID, a *Auction) usage.Charge {
 		return currentIf(a.isLive(), a.Requester, auctionBytes+grantBytes)
 	})
-	// A bid counts for its bidder while the auction is live. Otherwise a requester could fill its share to keep rivals out.
+	// A bid counts for its bidder while the auction is live. Otherwise a requester could fill its share to keep rivals
+	// out.
 	meterTable(m, s.bids, func(k partyKey, _ *Bid) usage.Charge {
 		return currentIf(s.auctions.get(k.object).isLive(), k.party, bidBytes)
 	})

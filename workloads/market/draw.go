@@ -72,8 +72,8 @@ func Sample(service ID, epoch uint32, beacon Hash, n, k uint32) []uint32 {
 
 // SampleOf returns the indices of the data units that an auditor checks in an epoch of a sampling service. The provider
 // first anchors the epoch's data, with ServiceSite as the site and the epoch as the slot. The next beacon value then
-// seeds the sample. SampleOf returns false until both the anchor and that beacon value exist, and once the value may have
-// been pruned.
+// seeds the sample. SampleOf returns false until both the anchor and that beacon value exist, and once the value may
+// have been pruned.
 func (s *State) SampleOf(service ID, epoch uint32) ([]uint32, bool) {
 	v := s.services.get(service)
 	first, ok := s.beaconAfterAnchor(service, epoch)

@@ -32,6 +32,7 @@ type table[K comparable, V any] struct {
 	dirty         []*row[K, V]
 	deletedKeys   []K      // keys of deleted rows that the tree still holds
 	freeSlots     []uint32 // unused slots
+	removals      int      // rows removed since the last compaction
 	// onAdd and onRemove maintain an index over the rows. They are also called during rollback and restore. Either may
 	// be nil.
 	onAdd    func(K, *V)
@@ -230,6 +231,7 @@ func (t *tableStore[K, V]) removeRow(k K) {
 		t.deletedKeys = append(t.deletedKeys, k)
 	}
 	delete(t.rows, k)
+	t.removals++
 	t.snapshotBytes -= int64(r.size)
 	*r = row[K, V]{}
 	t.freeSlots = append(t.freeSlots, slot)
@@ -366,5 +368,4 @@ type anyTable interface {
 	clear()
 	unreleasedEntries() int
 	trim()
-	compact() bool
 }

@@ -5,8 +5,9 @@
 // formats, not rules, with packages market and federation.
 //
 // The model favours readability over speed. It has no rollback, so every rule validates everything before it changes
-// state; only the state budget restores a copy. Derived values are not stored: escrows, for example, are sums over objects. The exception is the expiry queue,
-// because the entries that one tick leaves unprocessed must keep their order until the next tick.
+// state; only the state budget restores a copy. Derived values are not stored: escrows, for example, are sums over
+// objects. The exception is the expiry queue, because the entries that one tick leaves unprocessed must keep their
+// order until the next tick.
 //
 // [Judge] runs a marketplace and its model side by side.
 package marketmodel
