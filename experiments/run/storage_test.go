@@ -18,7 +18,7 @@ func TestStorageGivesTheGrowthOfTheStateAndTheWrites(t *testing.T) {
 	state := shared.Storage.State
 	require.Positive(t, state.HistoryBytesPerReq)
 	require.Greater(t, state.BytesPerReq, state.HistoryBytesPerReq)
-	require.InEpsilon(t, 4096*100*86400, *shared.Storage.LogBytesPerDay, 0.3, "about one page per transaction")
+	require.InEpsilon(t, int64(4096*100*86400), *shared.Storage.LogBytesPerDay, 0.3, "about one page per transaction")
 
 	full, _ := simulateSite(t, "protocol=chain", "topology=lan", "execution=full")
 	require.Equal(t, shared.Storage, full.Storage)
