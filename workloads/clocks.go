@@ -42,7 +42,7 @@ func (w *Workload) setUpClocks(env *Env, origin protocols.Time, tick time.Durati
 	}
 	return func(i int, seed [32]byte) Agent {
 		cfg := agents.ClockConfig{Seed: seed, Scheme: env.Scheme, Ledger: ledger, Origin: origin, Collectors: env.Collector, Source: w.timeSource}
-		cfg.View = &clockview.View{Origin: origin}
+		cfg.View = new(clockview.View)
 		return Agent{
 			ID: protocols.FirstAgent + protocols.NodeID(i), Beside: protocols.NodeID(i), View: cfg.View,
 			New: func() protocols.Node { return agents.NewClock(cfg) },

@@ -201,7 +201,7 @@ func (m *metrics) serveStatus(w http.ResponseWriter, _ *http.Request) {
 	st.ModelVersion, st.Edge, st.EdgeChanged = scenario.ModelVersion, at.edgeEnabled,
 		at.edgeEnabled != m.static.edgeInScenario
 	st.DivergedAt, st.MaxRules = m.divergence.divergedAt.Load(), m.static.maxRulesVersion
-	st.LedgerTime = m.clockStatus()
+	st.LedgerTime = m.clock.Status()
 	st.StateUsage = m.stateUsage.Status()
 	m.panics.copyToStatus(&st)
 	if target := m.replayTarget.Load(); st.Height < target {

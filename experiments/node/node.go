@@ -206,7 +206,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	for _, a := range agents {
 		a.Attach(replicaConfig)
 		if c.Genesis() != nil { // without a genesis file, ledger time advances only under load and is not reported
-			m.clock = a.View
+			m.watchLedgerTime(a.View)
 		}
 	}
 	m.stateUsage.Attach(replicaConfig)

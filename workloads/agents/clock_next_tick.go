@@ -24,7 +24,7 @@ func (c *Clock) answerWithView(collector int, r ClockRequest, p *clockview.Posit
 		c.send(c.cfg.Collectors[collector], ClockReport{Time: p.Paused, Signature: make([]byte, 64)})
 	}
 	if r.Tick > 0 {
-		c.cfg.View.RecordRequest(c.env.Clock())
+		c.cfg.View.RecordRequest()
 	}
 	w := &c.pendingRequests[collector]
 	c.env.CancelTimer(w.timer)

@@ -90,17 +90,22 @@ func TestCollectorRecoversFromWrongViews(t *testing.T) {
 
 func TestStatusShowsWhyTimeStandsStill(t *testing.T) {
 	c := newCluster(t, 1, 1, time.Second, noSkew)
+	view := c.ledger.views[0]
+	view.Monotonic = func() protocols.Time { return c.now }
 	c.startAll()
 	c.runUntil(1500 * time.Millisecond)
 	c.collector.crash()
 	c.runUntil(20 * time.Second)
-	require.Equal(t, &clockview.Status{OverdueMS: 20_000 - c.ledger.now}, c.ledger.views[0].Status(c.now))
+	overdueMS := view.Status().OverdueMS
+	require.InDelta(t, 20_000-c.ledger.now, overdueMS, 100)
+	require.Equal(t, &clockview.Status{OverdueMS: overdueMS, StopCount: 1}, view.Status())
 
 	c.clocks[2].crash()
 	c.clocks[3].crash()
 	c.collector.start(protocols.Recovered)
 	c.runUntil(30 * time.Second)
-	require.Equal(t, &clockview.Status{OverdueMS: 30_000 - c.ledger.now, Requested: true, Signed: true}, c.ledger.views[0].Status(c.now))
+	require.Equal(t, &clockview.Status{OverdueMS: overdueMS + 10_000, StopCount: 1, Requested: true, Signed: true},
+		view.Status())
 	require.True(t, c.collector.node.(*Collector).Unanswered())
 
 	c.clocks[2].start(protocols.Fresh)

@@ -122,6 +122,16 @@ func (b *Batcher) DoubleWindow() { b.windowScale = 2 }
 // FullTime returns how long operations have waited behind a full window, up to the last call of Flush.
 func (b *Batcher) FullTime() time.Duration { return b.fullTime }
 
+// LongestWait returns how long the oldest request in flight has waited for its result, or 0 if none is in flight.
+func (b *Batcher) LongestWait(now protocols.Time) (wait time.Duration) {
+	for _, s := range b.senders {
+		if len(s.batch) > 0 {
+			wait = max(wait, now.Sub(s.sentAt))
+		}
+	}
+	return wait
+}
+
 // Sender is a transport through which a Batcher sends requests. It has at most one request in flight.
 type Sender struct {
 	batcher      *Batcher

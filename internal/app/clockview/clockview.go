@@ -23,16 +23,49 @@ type Position struct {
 // View shares the Position of a replica's ledger with the clock agent of that replica. Monitoring reads the state of
 // the ledger and the clock from the View. It is safe for concurrent use.
 type View struct {
-	// Origin has the same value as agents.ClockConfig.Origin.
-	Origin protocols.Time
+	// Monotonic is the host's monotonic clock. Set it before the first Store. Status requires it, because the wall clock
+	// may itself be the reason why ledger time has stopped.
+	Monotonic func() protocols.Time
 
 	position    atomic.Pointer[Position]
-	requestedAt atomic.Int64  // wall clock at the last request for a clock reading
-	signedTick  atomic.Uint64 // number of the last tick for which a requested reading was signed
+	progress    atomic.Pointer[progress]
+	requestedAt atomic.Pointer[protocols.Time] // time of the last request for a clock reading
+	signedTick  atomic.Uint64                  // number of the last tick for which a requested reading was signed
 }
 
-// Store publishes the position after an execution, a rollback or a state transfer.
-func (v *View) Store(p Position) { v.position.Store(&p) }
+// MaxDelay is how late a tick may be before ledger time counts as stopped.
+const MaxDelay = 10 * time.Second
+
+// progress describes the highest tick that the replica has executed.
+type progress struct {
+	tick      uint64
+	nextDueAt protocols.Time
+	stopCount uint64 // before this tick
+}
+
+// at returns how long the next tick is overdue, and the number of stops including a current one.
+func (p *progress) at(now protocols.Time) (overdue time.Duration, stopCount uint64) {
+	overdue, stopCount = max(now.Sub(p.nextDueAt), 0), p.stopCount
+	if overdue >= MaxDelay {
+		stopCount++
+	}
+	return overdue, stopCount
+}
+
+// Store publishes the position after an execution, a rollback or a state transfer. Calls must not overlap.
+func (v *View) Store(p Position) {
+	v.position.Store(&p)
+	last := v.progress.Load()
+	if v.Monotonic == nil || last != nil && p.Tick <= last.tick { // repeating a rolled-back tick is not progress
+		return
+	}
+	now := v.Monotonic()
+	next := progress{tick: p.Tick, nextDueAt: now.Add(p.Interval)}
+	if last != nil {
+		_, next.stopCount = last.at(now)
+	}
+	v.progress.Store(&next)
+}
 
 // Load returns the position, which is read-only. It returns nil before the first Store, and for a nil view.
 func (v *View) Load() *Position {
@@ -42,16 +75,22 @@ func (v *View) Load() *Position {
 	return v.position.Load()
 }
 
-// RecordRequest records the wall-clock time at which a collector requested a clock reading.
-func (v *View) RecordRequest(now protocols.Time) { v.requestedAt.Store(int64(now)) }
+// RecordRequest records that a collector has requested a clock reading.
+func (v *View) RecordRequest() {
+	if v.Monotonic != nil {
+		v.requestedAt.Store(new(v.Monotonic()))
+	}
+}
 
 // RecordSigned records that the clock agent has signed a requested clock reading for the given tick.
 func (v *View) RecordSigned(tick uint64) { v.signedTick.Store(tick) }
 
 // Status is the state of ledger time at one validator.
 type Status struct {
-	// OverdueMS is how long the next tick has been overdue, according to the validator's clock.
+	// OverdueMS is how long the next tick has been overdue. A restart resets it.
 	OverdueMS uint64 `json:"overdue_ms"`
+	// StopCount is the number of ticks since startup that were overdue by MaxDelay or more.
+	StopCount uint64 `json:"stops,omitempty"`
 	// Requested is true if a collector has requested a reading in the last five seconds.
 	Requested bool `json:"requested"`
 	// Signed is true if this validator has signed a clock reading for the ledger's next clock tick, at the request of a
@@ -59,16 +98,17 @@ type Status struct {
 	Signed bool `json:"signed"`
 }
 
-// Status returns the state at wall-clock time now, or nil if no position has been stored.
-func (v *View) Status(now protocols.Time) *Status {
+// Status returns the current state. It returns nil before the first Store, and for a nil view.
+func (v *View) Status() *Status {
 	p := v.Load()
-	if p == nil {
+	if p == nil || v.progress.Load() == nil {
 		return nil
 	}
-	due := uint64(max(now.Sub(v.Origin)-p.Interval, 0).Milliseconds())
+	now, requestedAt := v.Monotonic(), v.requestedAt.Load()
+	overdue, stopCount := v.progress.Load().at(now)
 	return &Status{
-		OverdueMS: due - min(due, p.Reading),
-		Requested: now.Sub(protocols.Time(v.requestedAt.Load())) < 5*time.Second,
+		OverdueMS: uint64(overdue.Milliseconds()), StopCount: stopCount,
+		Requested: requestedAt != nil && now.Sub(*requestedAt) < 5*time.Second,
 		Signed:    v.signedTick.Load() == p.Tick+1,
 	}
 }

@@ -118,6 +118,9 @@ func (s *Store) Save(now time.Time) error {
 	return nil
 }
 
+// IsRetrying reports whether the last write that Save attempted has failed. Do not call it concurrently with Save.
+func (s *Store) IsRetrying() bool { return s.writeBackoff != backoff.Timer{} }
+
 // shouldCompact reports whether to write a snapshot instead of appending a log record of the given size. If disk space
 // is low, it compacts earlier, so that the log leaves room for the next snapshot.
 func (s *Store) shouldCompact(size int64) bool {
