@@ -214,6 +214,7 @@ func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signe
 
 // Post submits a signed transaction and retries until the portal reports the outcome. It is idempotent.
 func (c *Client) Post(ctx context.Context, op []byte) (*Receipt, error) {
+	url, since := c.URL(), time.Now() // the portal in use has had the transaction since then
 	for {
 		if l, err := c.provedLedger(ctx); err != nil {
 			return nil, err
@@ -225,8 +226,7 @@ func (c *Client) Post(ctx context.Context, op []byte) (*Receipt, error) {
 				continue
 			}
 		}
-		r := new(Receipt)
-		_, err := c.do(ctx, http.MethodPost, "/v1/transactions", op, r)
+		r, err := c.postOnce(ctx, op)
 		wait := retryInterval
 		p := asProblem(err)
 		switch {
@@ -243,9 +243,27 @@ func (c *Client) Post(ctx context.Context, op []byte) (*Receipt, error) {
 		if err != nil && (p == nil || p.Status == http.StatusServiceUnavailable) {
 			warn.Printf(ctx, "the transaction is unconfirmed; retrying until interrupted: %.500q", err)
 		}
+		if time.Since(since) >= muteTimeout && !isThrottled(err) {
+			c.leaveMutePortal(ctx, url)
+		}
+		if c.URL() != url || isThrottled(err) {
+			url, since = c.URL(), time.Now()
+		}
 		// The transaction is pending or the portal is down. Resending the same bytes is safe and gives the same result.
 		if err := sleep(ctx, wait); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// postOnce sends a transaction to the portal in use. It limits the wait if another portal could take over.
+func (c *Client) postOnce(ctx context.Context, op []byte) (*Receipt, error) {
+	if len(c.selector.urls) > 1 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+	}
+	r := new(Receipt)
+	_, err := c.do(ctx, http.MethodPost, "/v1/transactions", op, r)
+	return r, err
 }

@@ -32,9 +32,11 @@ type Client struct {
 }
 
 // New returns a client of the portal at a URL such as http://127.0.0.1:8080. Given several URLs separated by commas,
-// the client starts with the first, and switches to another when its portal is down, hangs or lags behind the ledger.
-// With several URLs, the client also verifies records and outcomes against the validators' certificates, so that one
-// correct portal suffices. docs/marketplace/outages.md lists the exceptions.
+// the client starts with the first, and switches to another when its portal is down, hangs, lags behind the ledger or
+// confirms no transactions. With several URLs, the client also verifies records and outcomes against the validators'
+// certificates, so that one correct portal suffices. docs/marketplace/outages.md lists the exceptions.
+//
+// The client uses [http.DefaultTransport], which keeps connections open and honours the proxy variables.
 func New(url string) *Client {
 	return &Client{selector: newPortalSelector(url), http: &http.Client{}}
 }

@@ -159,17 +159,18 @@ func (c *Client) checkHealth(ctx context.Context) {
 	case err == nil:
 		p.lastHealth = own
 		if p.observeHeight(own.Applied); own.Behind > maxLagMS {
-			c.failOver(ctx, own.Time+maxLagMS/2, errPortalBehind)
+			c.failOver(ctx, p.urls, own.Time+maxLagMS/2, errPortalBehind)
 		}
 	case !errors.Is(err, errThrottled):
-		c.failOver(ctx, 0, err)
+		c.failOver(ctx, p.urls, 0, err)
 	}
 }
 
-// failOver switches to the first other portal that serves the same ledger and whose ledger time is at least minTime.
-func (c *Client) failOver(ctx context.Context, minTime uint64, reason error) {
+// failOver switches to the first other portal in urls that serves the same ledger and whose ledger time is at least
+// minTime. The caller holds healthCheckLock.
+func (c *Client) failOver(ctx context.Context, urls []string, minTime uint64, reason error) {
 	p, failed := c.selector, c.URL()
-	for _, url := range p.urls {
+	for _, url := range urls {
 		if url == failed {
 			continue
 		}

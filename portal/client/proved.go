@@ -42,6 +42,7 @@ type provedLedger struct {
 	portals []*Client // one per portal
 	// sawUndecodableRecord is set once a portal has returned a certified record that this release cannot decode.
 	sawUndecodableRecord atomic.Bool
+	mute                 muteDetector
 
 	mu             sync.Mutex
 	newestProgress progress

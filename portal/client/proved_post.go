@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
+	"sync/atomic"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/system/warn"
@@ -58,10 +59,16 @@ func (o *outcome) hasCode(code market.Code) bool {
 func (c *Client) postVerified(ctx context.Context, l *provedLedger, x *market.Tx, op []byte) (*Receipt, error) {
 	ctx, cancel := c.watchLedger(ctx, l)
 	defer cancel()
-	outcomes, peers := make(chan outcome), l.portalsStartingWith(c.URL())
+	inUse := c.URL()
+	peers, trial := l.mute.order(l.portalsStartingWith(inUse))
+	outcomes := make(chan outcome)
+	var sentToOthers atomic.Bool
 	for i, peer := range peers {
 		go func() {
 			for wait := time.Duration(min(i, 1)) * retryInterval; sleep(ctx, wait) == nil; wait = min(wait+retryInterval, probeInterval) {
+				if i > 0 {
+					sentToOthers.Store(true)
+				}
 				o := l.submit(withoutWarnings(ctx), peer, x, op)
 				o.portalIndex = i
 				select {
@@ -77,7 +84,12 @@ func (c *Client) postVerified(ctx context.Context, l *provedLedger, x *market.Tx
 	for overdue, probing := false, false; !overdue; {
 		select {
 		case o := <-outcomes:
-			if latest[o.portalIndex] = o; o.evidence == evidenceProven {
+			latest[o.portalIndex] = o
+			if o.evidence == evidenceProven {
+				// Only a success counts, because a mute portal can reject a transaction without the validators.
+				if o.refusal == nil && l.mute.record(trial, !sentToOthers.Load()) {
+					c.replaceMutePortal(ctx, inUse, peers[0].URL())
+				}
 				return o.result()
 			}
 			if o.nonceUsed && deadline == nil {

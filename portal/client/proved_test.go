@@ -142,6 +142,7 @@ func TestHostilePortalCannotDropOrRepeatAPayment(t *testing.T) {
 			{submit: true, after: true, status: 200, body: `{"certified":true}`},
 			{submit: true, after: true, status: 409, body: rejection(market.ErrNonceReplay), err: "portals disagree"},
 		} {
+			x.client.selector.provedLedger.Load().mute = muteDetector{} // so the hostile portal gets every case first
 			var attempts atomic.Int32
 			x.intercept("/v1/transactions", func(w http.ResponseWriter, r *http.Request) {
 				op, _ := io.ReadAll(r.Body)
