@@ -4,6 +4,7 @@ package portal
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -45,6 +46,9 @@ const envPortalMosquitto = "EDGEBFT_TEST_MOSQUITTO"
 // envPortalFollow is the value of --follow.
 const envPortalFollow = "EDGEBFT_TEST_FOLLOW"
 
+// envPortalListen replaces the API's address, and envPortalTLS names a PEM file with its certificate and key.
+const envPortalListen, envPortalTLS = "EDGEBFT_TEST_LISTEN", "EDGEBFT_TEST_TLS"
+
 func TestMain(m *testing.M) {
 	testenv.UnixPackage("real replicas")
 	dir := os.Getenv(envPortalDir)
@@ -52,7 +56,9 @@ func TestMain(m *testing.M) {
 		testenv.Main(m)
 	}
 	o := Options{
-		Dir: dir, Catalog: node.Catalog(), Listen: "127.0.0.1:0", MQTT: os.Getenv(envPortalMQTT),
+		Dir: dir, Catalog: node.Catalog(), MQTT: os.Getenv(envPortalMQTT),
+		Listen:      cmp.Or(os.Getenv(envPortalListen), "127.0.0.1:0"),
+		Certificate: os.Getenv(envPortalTLS), Key: os.Getenv(envPortalTLS),
 		SaveEvery: 500 * time.Millisecond, Reads: 1e6, Writes: 1e6,
 		Streams: 100, Reserve: os.Getenv(envPortalNoClock) != "",
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),

@@ -171,3 +171,9 @@ for batch, script, want in [
     assert Portal(a).post_batch(batch) == want and not script
 `)
 }
+
+func TestPythonClientAgainstScriptedPortals(t *testing.T) {
+	cases, err := os.ReadFile("testdata/client_cases.py")
+	require.NoError(t, err)
+	python.Run(t, []string{"cryptography"}, "import sys; sys.path.insert(0, '../python')\n"+string(cases))
+}

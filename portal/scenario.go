@@ -26,10 +26,14 @@ func serveScenario(ctx context.Context, s *cluster.ScenarioPortal) error {
 	}}).serve(ctx)
 }
 
+// apiKeepAlive starts TCP's probes only after the server would have closed an idle connection. Go's default of 15
+// seconds would cost a device that reports once a minute more packets than its readings. Streams have heartbeats.
+var apiKeepAlive = net.KeepAliveConfig{Enable: true, Idle: 125 * time.Second, Interval: 5 * time.Second, Count: 5}
+
 // listen returns the listener of the HTTP API.
 func (p *process) listen(ctx context.Context, api http.Handler) (net.Listener, error) {
 	if p.scenario.Listen == nil {
-		return netaddr.Listen(ctx, net.ListenConfig{}, p.Listen, p.Logger)
+		return netaddr.Listen(ctx, net.ListenConfig{KeepAliveConfig: apiKeepAlive}, p.Listen, p.Logger)
 	}
 	return p.scenario.Listen(p.clusterLink.Host(), api, func(query []byte) []byte {
 		answer, _ := p.ledger.Prove(query)

@@ -11,12 +11,14 @@ Private keys stay local. Amounts are in base units, times in ms of ledger time, 
 See http-api.md and transactions.md in docs/reference, and devices.md and channels.md in docs/marketplace.
 """
 import base64
+import functools
 import hashlib
 import hmac
 import http.client
 import io
 import json
 import logging
+import os
 import re
 import secrets
 import struct
@@ -93,6 +95,11 @@ MAX_BATCH, MAX_BATCH_BYTES = 1024, 256 << 10  # per request to /v1/batches
 MAX_PER_SENDER = 20  # per batch; transactions over an account's rate limit would use up the address's limit
 MAX_LAG_MS = 3000  # a portal whose ledger time lags further may be cut off from the validators
 OUTDATED = (106, 107, 108, 109, 221, 222)  # result codes for an outdated nonce, expiry, fee, sequence number or time
+BAD_TIMESTAMP = 222  # the result code for a reading that is too far ahead of the ledger's time
+MUTE_SECONDS = 8  # a portal that confirms nothing for this long is left; it reports "pending" after 10 seconds
+IDLE_SECONDS = 115  # limits the reuse of a connection and of a status; a portal closes idle connections after 120
+RELOAD_SECONDS = 600  # limits the reuse of other facts about a portal or an account
+MAX_IDLE_CONNECTIONS = 16  # per portal
 
 log = logging.getLogger(__name__)
 
@@ -166,6 +173,104 @@ def sign_transaction(
     return tx + bytes([len(signatures)]) + b"".join(signatures)
 
 
+def _uptime() -> float:
+    """Returns monotonic seconds. On Linux they include the time during which the device was suspended."""
+    return time.clock_gettime(time.CLOCK_BOOTTIME) if hasattr(time, "CLOCK_BOOTTIME") else time.monotonic()
+
+
+class _Response(http.client.HTTPResponse):
+    """A response that calls on_close once, with whether its connection can carry another request."""
+
+    on_close: Callable[[bool], None] | None = None
+
+    def close(self) -> None:
+        reusable = self.isclosed() and not self.length and not self.will_close  # the body was read to its end
+        on_close, self.on_close = self.on_close, None
+        super().close()
+        if on_close:
+            on_close(reusable)
+
+
+class _KeepAliveHandler(urllib.request.HTTPHandler, urllib.request.HTTPSHandler):
+    """Replaces urllib's handlers, which close each connection. urllib still handles proxies and redirects."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.idle: dict[tuple, list[tuple[float, http.client.HTTPConnection]]] = {}  # with the time of the last use
+
+    def do_open(self, http_class: Any, req: Any, **options: Any) -> http.client.HTTPResponse:
+        headers = {name.title(): value for name, value in req.header_items()}
+        tunnel, tunnel_headers = req._tunnel_host, {}
+        if tunnel and "Proxy-Authorization" in headers:  # the portal must not see the proxy's password
+            tunnel_headers["Proxy-Authorization"] = headers.pop("Proxy-Authorization")
+        idle = self.idle.setdefault((os.getpid(), http_class, req.host, tunnel), [])  # a forked child has its own
+        while True:
+            reused = self._take(idle)
+            connection = reused or http_class(req.host, **options)
+            if tunnel and not reused:
+                connection.set_tunnel(tunnel, headers=tunnel_headers)
+            try:
+                response = self._exchange(connection, req, headers)
+            except (OSError, http.client.HTTPException) as e:
+                connection.close()
+                while other := self._take(idle):  # these have probably failed too
+                    other.close()
+                if reused and not isinstance(e, TimeoutError):  # it was closed while idle
+                    continue
+                if isinstance(e, OSError) and not isinstance(e, TimeoutError):
+                    raise urllib.error.URLError(e) from e
+                raise
+            response.on_close = functools.partial(self._release, idle, connection)
+            response.url, response.msg = req.full_url, response.reason  # urllib expects these
+            return response
+
+    @staticmethod
+    def _exchange(connection: Any, request: Any, headers: dict[str, str]) -> Any:
+        connection.response_class, connection.timeout = _Response, request.timeout
+        if connection.sock:
+            connection.sock.settimeout(request.timeout)
+        parts: list[bytes] = []
+        connection.send = parts.append  # http.client would send the header and the body in separate packets
+        try:
+            connection.request(request.get_method(), request.selector, request.data, headers,
+                               encode_chunked="Transfer-Encoding" in headers)
+        finally:
+            del connection.send
+        connection.send(b"".join(parts))
+        return connection.getresponse()
+
+    @staticmethod
+    def _take(idle: list[tuple[float, http.client.HTTPConnection]]) -> http.client.HTTPConnection | None:
+        while True:
+            try:
+                used_at, connection = idle.pop()  # atomic, so threads can share the list
+            except IndexError:
+                return None
+            if _uptime() - used_at < IDLE_SECONDS:
+                return connection
+            connection.close()
+
+    @staticmethod
+    def _release(idle: list, connection: http.client.HTTPConnection, reusable: bool) -> None:
+        if reusable and len(idle) < MAX_IDLE_CONNECTIONS:
+            idle.append((_uptime(), connection))
+        else:
+            connection.close()
+
+
+@functools.cache
+def _opener() -> urllib.request.OpenerDirector:
+    """Returns the opener of all portals. Like urlopen, it reads the proxy variables at the first request."""
+    return urllib.request.build_opener(_KeepAliveHandler)
+
+
+class _Unconfirmed(Refused):
+    """The portal has responded, but without the outcome of a transaction."""
+
+    def __init__(self) -> None:
+        super().__init__({"status": 503, "title": "the transaction is unconfirmed"})
+
+
 class Portal:
     """One portal, or several with commas between their URLs. url is the one in use, and changes only if it fails."""
 
@@ -178,15 +283,22 @@ class Portal:
         self.epochs: dict[tuple, tuple] = {}  # the last verified epoch, by the trusted initial validators
         self._genesis = ""
         self._applied = 0  # the highest seen; a portal below it would deny confirmed transactions
+        self._failures = 0  # the number of requests after which a transaction's outcome may be unknown
+        self._status: dict[str, Any] = {}  # the chain, the ledger time and the uptime at which it was reported
+        self._estimate_after = 0.0  # until this uptime, the ledger time is fetched for each transaction
+        self._no_batches: dict[str, float] = {}  # by URL: until this uptime, the portal is taken to lack /v1/batches
+        self._return_to = ""  # a portal that was left as mute, perhaps only because the validators were down
+        self._on_probation = ""  # the portal to which the current transaction has returned
 
     def open(self, path, body=None, method=None, content="application/octet-stream", timeout=60):
         request = urllib.request.Request(
             self.url + path, body, {"Content-Type": content} if body is not None else {}, method=method
         )
         try:
-            return urllib.request.urlopen(request, timeout=timeout)
+            return _opener().open(request, timeout=timeout)
         except urllib.error.HTTPError as e:
-            text = e.read()
+            with e:
+                text = e.read()
             raise Refused(
                 {"status": e.code, "title": e.reason, **(json.loads(text) if text[:1] == b"{" else {})}
             ) from None
@@ -205,18 +317,38 @@ class Portal:
                     self._applied = max(self._applied, int(answer["applied"]))
                 return answer
             except Refused as e:
-                if e.problem["status"] < 500 or not (remaining and self._fail_over()):
+                if e.problem["status"] < 500:
+                    raise
+                self._note_failure()
+                if not (remaining and self._fail_over()):
                     raise
             except (OSError, json.JSONDecodeError, http.client.HTTPException):
+                self._note_failure()
                 if not (remaining and self._fail_over()):
                     raise
 
-    def _fail_over(self) -> bool:
-        """Switches portals if the one in use is down, hangs or lags, and returns whether it did."""
+    def _note_failure(self) -> None:
+        self._failures += 1
+        self._status = {}  # ledger time stands still during an outage
+
+    def _current_status(self, fetch: bool = False) -> dict[str, Any]:
+        """Returns the chain and the ledger time. It extrapolates a recent time, which saves a request."""
+        known, now = self._status, _uptime()
+        if known and not fetch and now >= self._estimate_after and now - known["at"] < IDLE_SECONDS:
+            return known | {"time": known["time"] + int(1000 * (now - known["at"]))}
+        status = self.ask("/v1/status")
+        self._status = known = {"chain": status["chain"], "time": int(status["time"]), "at": _uptime()}
+        return known
+
+    def _fail_over(self, candidates: Sequence[str] = ()) -> bool:
+        """Switches portals if the one in use is down, hangs or lags, and returns whether it did.
+
+        Given candidates, it switches to the first that is up to date, whatever the status of the portal in use.
+        """
         if len(self.urls) == 1:
             return False
         min_time = 0
-        for url in [self.url] + [u for u in self.urls if u != self.url]:
+        for url in candidates or [self.url] + [u for u in self.urls if u != self.url]:
             try:
                 status = Portal(url).ask("/v1/status", timeout=2)
                 genesis, now = status["genesis"], int(status["time"])
@@ -241,8 +373,9 @@ class Portal:
 
     def _retry(self, call: Callable[..., Any], *args: object) -> Any:
         """Repeats an idempotent call until it succeeds or is rejected permanently. Logs each new kind of failure."""
-        logged = ""
+        logged, since = "", _uptime()
         while True:
+            url = self.url
             try:
                 return call(*args)
             except (Refused, OSError, json.JSONDecodeError, http.client.HTTPException) as e:
@@ -251,7 +384,32 @@ class Portal:
                 if logged != str(e):
                     logged = str(e)
                     log.warning("retrying at %s: %s", self.url, e)
-            time.sleep(0.5)
+                if isinstance(e, _Unconfirmed):
+                    self._note_failure()
+                    self._fail_over()
+                if self.url != url or isinstance(e, Refused) and e.problem["status"] == 429:
+                    since = _uptime()
+                elif _uptime() - since >= MUTE_SECONDS:
+                    self._leave_mute_portal(responded=isinstance(e, Refused))
+                    since = since if self.url == url else _uptime()
+            if self.url == url:
+                time.sleep(0.5)
+
+    def _leave_mute_portal(self, responded: bool) -> None:
+        mute, at = self.url, self.urls.index(self.url)
+        others = [u for u in self.urls[at:] + self.urls[:at] if u != mute]
+        if others and self._fail_over(others) and responded and mute != self._on_probation:
+            self._return_to = self._return_to or mute
+
+    def _begin_write(self) -> None:
+        """Returns once to a portal that was left as mute.
+
+        All portals are mute while the validators are down. Without this, such an outage would spread a site's devices
+        over its portals, whose requests then contend.
+        """
+        self._on_probation, self._return_to = self._return_to, ""
+        if self._on_probation not in ("", self.url):
+            self._fail_over([self._on_probation])
 
     def minimum_fee(self) -> int:
         """Returns the fee per transaction. Raises ValueError above 100, because a portal could quote any fee."""
@@ -262,9 +420,13 @@ class Portal:
 
     def post(self, signed):
         """Resends a signed transaction until a certified block holds it. It takes effect only once."""
-        while not (answer := self._retry(self.ask, "/v1/transactions", signed))["certified"]:
-            if not self._fail_over():
-                time.sleep(0.5)
+        self._begin_write()
+        return self._retry(self._post_once, signed)
+
+    def _post_once(self, signed: bytes) -> dict[str, Any]:
+        answer = self.ask("/v1/transactions", signed)
+        if not answer["certified"]:
+            raise _Unconfirmed
         return answer
 
     def post_batch(self, transactions: Iterable[bytes]) -> list[dict[str, Any]]:
@@ -276,19 +438,20 @@ class Portal:
         for i, tx in pending.items():
             if len(tx) > 0xFFFF:
                 raise ValueError(f"transaction {i} has {len(tx)} bytes, but the limit is 65535; nothing was sent")
+        self._begin_write()
         while pending:
-            body = bytearray()
+            size = 0
             sent: list[int] = []
             senders: Counter[bytes] = Counter()
             for i, tx in pending.items():
-                if len(sent) == MAX_BATCH or len(body) + 2 + len(tx) > MAX_BATCH_BYTES:
+                if len(sent) == MAX_BATCH or size + 2 + len(tx) > MAX_BATCH_BYTES:
                     break
                 senders[tx[SENDER_FIELD]] += 1
                 if senders[tx[SENDER_FIELD]] <= MAX_PER_SENDER:
-                    body += encode(["bytes"], [tx])
+                    size += 2 + len(tx)
                     sent.append(i)
             unfinished = set()  # senders; a nonce gap (107) after an unfinished transaction closes on a retry
-            for i, entry in zip(sent, self._retry(self.ask, "/v1/batches", bytes(body))["results"], strict=True):
+            for i, entry in zip(sent, self._retry(self._post_batch_once, [pending[i] for i in sent])):
                 sender, gap = pending[i][SENDER_FIELD], entry.get("problem", {}).get("code") == 107
                 if entry["status"] in (202, 429, 503) or gap and sender in unfinished:
                     unfinished.add(sender)
@@ -299,18 +462,60 @@ class Portal:
                 time.sleep(0.5)
         return [results[i] for i in sorted(results)]
 
+    def _post_batch_once(self, transactions: list[bytes]) -> list[dict[str, Any]]:
+        """Returns the entries of the first transactions, at least one. Raises if the portal has confirmed nothing."""
+        if _uptime() < self._no_batches.get(self.url, 0):
+            return self._post_singly(transactions)
+        try:
+            answer = self.ask("/v1/batches", b"".join(encode(["bytes"], [tx]) for tx in transactions))
+        except Refused as e:
+            if e.problem["status"] != 404:
+                raise
+            self._no_batches[self.url] = _uptime() + RELOAD_SECONDS
+            return self._post_singly(transactions)
+        entries = answer["results"]
+        if len(entries) != len(transactions):
+            raise ValueError(f"the portal returned {len(entries)} results for {len(transactions)} transactions")
+        if all(entry["status"] in (202, 503) for entry in entries):
+            raise _Unconfirmed
+        if self._status and "time" in answer:  # portals before 0.6 omit it
+            self._status = self._status | {"time": int(answer["time"]), "at": _uptime()}
+        return entries
+
+    def _post_singly(self, transactions: list[bytes]) -> list[dict[str, Any]]:
+        """Is like _post_batch_once, for portals before 0.5. It stops at the first transaction without an outcome."""
+        entries: list[dict[str, Any]] = []
+        for tx in transactions:
+            try:
+                answer = self._post_once(tx)
+                entries.append({"status": 200} | ({"result": answer["result"]} if "result" in answer else {}))
+            except (Refused, OSError, json.JSONDecodeError, http.client.HTTPException) as e:
+                if isinstance(e, Refused) and not e.passing and "code" in e.problem:
+                    entries.append({"status": e.problem["status"], "problem": e.problem})
+                elif entries:
+                    break
+                else:
+                    raise
+        return entries
+
     def append_readings(self, values: Mapping["Device", int], unit: int) -> dict["Device", Refused]:
         """Appends one reading per device to the ledger, in batches. Waits out outages, and returns the rejections."""
         pending = list(values)
         rejected: dict[Device, Refused] = {}
-        for _ in range(3):  # bounded, because a rejection can cost a fee
+        ahead = 0  # the time of a rejected reading that could not be earlier, because it must follow the previous one
+        for attempt in range(3):  # bounded, because a rejection can cost a fee
             for device in pending:
                 rejected.pop(device, None)
                 try:
                     self._retry(device._load)
                 except Refused as e:
                     rejected[device] = e
-            status = self._retry(self.ask, "/v1/status")
+            status = self._retry(self._current_status, attempt > 0)
+            if 0 < ahead - status["time"] <= 1000 * IDLE_SECONDS:
+                log.warning("waiting until the ledger's time has advanced by %d ms", ahead - status["time"])
+                while status["time"] < ahead:
+                    time.sleep(1)
+                    status = self._retry(self._current_status, True)
             batch = {d: d._sign_reading(status, values[d], unit) for d in pending if d not in rejected}
             pending = []
             for device, entry in zip(batch, self.post_batch(batch.values())):
@@ -320,6 +525,10 @@ class Portal:
                 rejected[device] = Refused(entry["problem"])
                 if entry["problem"].get("code") in OUTDATED:
                     pending.append(device)
+                if entry["problem"].get("code") == BAD_TIMESTAMP:  # ledger time has stopped, or advances in long steps
+                    self._estimate_after = _uptime() + RELOAD_SECONDS
+                    if device._time > status["time"]:
+                        ahead = max(ahead, device._time)
             if not pending:
                 break
         return rejected
@@ -378,14 +587,35 @@ class Account:
     def __init__(self, portal, seed):
         self.portal, self.seed = portal, seed
         self.number = int(portal.ask("/v1/accounts?key=" + account_key(seed).hex())["account"])
+        self._nonce = 0
+        self._fee: int | None = None
+        self._reload_at = 0.0  # until this uptime, _nonce and _fee are taken to match the ledger
 
     def send(self, kind, *fields, others=(), fee=None):
         """Signs and sends a transaction, and returns its receipt. others are co-signers: (role, account or 0, seed)."""
-        if fee is None:
-            fee = self.portal.minimum_fee()
-        status, me = self.portal.ask("/v1/status"), self.portal.ask(f"/v1/accounts/{self.number}")
         signers = [(SENDER, self.number, self.seed), *others]
-        return self.portal.post(sign_transaction(status, int(me["nonce"]) + 1, fee, kind, fields, signers))
+        if _uptime() < self._reload_at:
+            failures = self.portal._failures
+            try:
+                return self._send(kind, fields, signers, fee, self.portal._current_status())
+            except Refused as e:
+                # After a resend, the transaction itself may have used the nonce. Signing it again could pay twice.
+                if e.problem.get("code") not in (106, 107, 108, 109) or self.portal._failures != failures:
+                    raise
+        status = self.portal._current_status(fetch=True)
+        self._nonce, self._fee = int(self.portal.ask(f"/v1/accounts/{self.number}")["nonce"]), None
+        self._reload_at = _uptime() + RELOAD_SECONDS
+        return self._send(kind, fields, signers, fee, status)
+
+    def _send(self, kind: str, fields: tuple[object, ...], signers: Sequence[tuple[int, int, bytes]], fee: int | None,
+              status: dict[str, Any]) -> dict[str, Any]:
+        if fee is None:
+            fee = self._fee = self.portal.minimum_fee() if self._fee is None else self._fee
+        signed = sign_transaction(status, self._nonce + 1, fee, kind, fields, signers)
+        reload_at, self._reload_at = self._reload_at, 0.0  # after an exception, the nonce is unknown
+        receipt = self.portal.post(signed)
+        self._nonce, self._reload_at = self._nonce + 1, reload_at
+        return receipt
 
     def broker_password(self, address: str, broker_key: bytes) -> str:
         """Returns the MQTT password for the account's grants. Only the broker with this address and key accepts it."""

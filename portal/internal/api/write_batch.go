@@ -14,12 +14,14 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/portal/internal/ledger"
 )
 
 // batchResults is the response to a batch. It is kept small, because responses and transactions compete for the same
 // radio channel.
 type batchResults struct {
 	Applied uint64        `doc:"A height that includes every executed transaction of the batch."`
+	Time    uint64        `doc:"The ledger's time in ms, so that a device needs no status request before its next batch."`
 	Results []batchResult `doc:"One entry for each transaction, in the order of the request."`
 }
 
@@ -115,6 +117,6 @@ func (s *server) sendBatch(ctx context.Context, ops [][]byte, async bool) (*body
 		p.Txid, p.Detail = nil, "nothing of the batch was sent. Its first transaction: "+p.Detail
 		return nil, p
 	}
-	out.Applied = s.ledger.Applied()
+	s.ledger.View(func(v *ledger.View) { out.Applied, out.Time = v.Version(), v.Now() })
 	return &bodyResponse[batchResults]{out}, nil
 }

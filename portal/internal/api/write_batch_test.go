@@ -57,6 +57,12 @@ func TestBadTransactionsOfABatchFailAlone(t *testing.T) {
 	require.Equal(t, b.send(channel)["result"], results[5].(map[string]any)["result"])
 }
 
+func TestBatchReportsTheLedgerTime(t *testing.T) {
+	b := newFixture(t)
+	response := b.requireStatus(200, "POST", "/v1/batches", batchOf(b.transferTx(buyer, 1)))
+	require.Equal(t, b.get("/v1/status")["time"], response["time"])
+}
+
 func TestMalformedBatchSendsNothing(t *testing.T) {
 	b := newFixture(t)
 	op := b.transferTx(buyer, 1)
