@@ -261,6 +261,12 @@ func TestGatewayIsReadyOnlyWhileTheClusterCommits(t *testing.T) {
 		c.run("cluster fault kill 2")        // while all replicas run, the Quorum protocol needs no links between them
 		c.run("cluster fault partition 0|1") // the gateway still reaches a quorum
 		await("503 unavailable")
+		testenv.Eventually(t, "the metrics show the waiting request", func() bool {
+			return strings.Contains(g.send("GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n"), "edgebft_gateway_ready 0")
+		})
+		status, err := c.command("cluster status --check").CombinedOutput()
+		require.Error(t, err)
+		require.Regexp(t, `gateway clients-\d at \S+ is not ready: this gateway could not commit`, string(status))
 		c.run("cluster fault heal")
 		await("200 ")
 	})

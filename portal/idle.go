@@ -39,11 +39,12 @@ func (v *visitors) isIdle(now time.Time) bool {
 	return v.openRequests == 0 && now.Sub(v.lastVisitAt) > idleAfter
 }
 
-// countVisits wraps next to count its requests as visits, except for background requests, WebSockets and the polls of
-// federated sites. It calls onWake before serving a request that ends an idle period.
+// countVisits wraps next to count its requests as visits, except for background requests, WebSockets, scrapes and the
+// polls of federated sites. It calls onWake before serving a request that ends an idle period.
 func (v *visitors) countVisits(next http.Handler, onWake func(context.Context)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		background := r.Header.Get(BackgroundHeader) != "" || r.URL.Path == fedapi.ExchangePath
+		background := r.Header.Get(BackgroundHeader) != "" || r.URL.Path == fedapi.ExchangePath ||
+			r.URL.Path == "/metrics"
 		if !background && r.Header.Get("Upgrade") != "websocket" {
 			idle := v.isIdle(time.Now())
 			v.addOpenRequests(1)

@@ -102,7 +102,7 @@ func TestPortalsAreReadyOnlyWhileTheValidatorsCommit(t *testing.T) {
 	await(http.StatusOK, "ok")
 	_, err := w.NetworkFault(t.Context(), deploy.Partition, []string{"0,1|2,3"})
 	require.NoError(t, err)
-	await(http.StatusServiceUnavailable, "did not commit a clock tick")
+	await(http.StatusServiceUnavailable, "for a commit")
 	_, err = w.NetworkFault(t.Context(), deploy.Heal, nil)
 	require.NoError(t, err)
 	await(http.StatusOK, "ok")

@@ -47,6 +47,9 @@ func (p *process) pageHandler(chosenName func(uint64) string) (http.Handler, err
 		options.Validators, options.Consensus, options.Uplink = nil, nil, p.clusterLink.Uplink
 	} else {
 		options.ClockProblem = p.clusterLink.ClockProblem
+		if p.cluster.Genesis() != nil {
+			options.TickDelay = p.tickDelay
+		}
 	}
 	return page.New(p.ledger, options)
 }
@@ -59,20 +62,20 @@ func (p *process) protocolNameIfUncertified() string {
 	return ""
 }
 
-// certificates lists the TLS certificates that this portal depends on. It rereads the files, because they may be
-// replaced while the portal runs.
-func (p *process) certificates() (list []page.Certificate) {
-	add := func(name, path string) {
-		data, err := os.ReadFile(path)
-		if err != nil {
-			return
-		}
-		if block, _ := pem.Decode(data); block != nil {
-			if x, err := x509.ParseCertificate(block.Bytes); err == nil {
-				list = append(list, page.Certificate{Name: name, End: x.NotAfter})
-			}
-		}
+// readHTTPSCertificate returns the first certificate of a PEM file, or nil. The server reports an unusable file.
+func readHTTPSCertificate(path string) *x509.Certificate {
+	data, _ := os.ReadFile(path)
+	block, _ := pem.Decode(data)
+	if block == nil {
+		return nil
 	}
+	x, _ := x509.ParseCertificate(block.Bytes)
+	return x
+}
+
+// certificates lists the TLS certificates that this portal depends on. It rereads the cluster's certificates, because
+// the portal reloads them. A renewed HTTPS certificate takes effect only at a restart.
+func (p *process) certificates() (list []page.Certificate) {
 	own, err := node.ReadCertificates(p.node.CertificateFile())
 	if err == nil && p.Follow == nil {
 		list = append(list, page.Certificate{Name: "this portal in the cluster", End: own[0].NotAfter})
@@ -82,8 +85,8 @@ func (p *process) certificates() (list []page.Certificate) {
 			}
 		}
 	}
-	if p.Certificate != "" {
-		add("these pages", p.Certificate)
+	if p.httpsCertificate != nil {
+		list = append(list, page.Certificate{Name: "these pages", End: p.httpsCertificate.NotAfter})
 	}
 	return list
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/service/followhost"
+	"github.com/edgebft/edgebft/internal/service/frontend"
 	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -101,8 +102,13 @@ func (p *process) savePeriodically(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			if err := save(); err != nil {
+			err := save()
+			if err != nil {
 				p.Logger.Error("cannot save the copy of the ledger", "error", err)
+				// The metrics detect a full or read-only disk themselves, and so notice its repair before the next attempt.
+				p.saveFailed.Store(frontend.IsWritable(p.Dir))
+			} else if p.store == nil || !p.store.IsRetrying() {
+				p.saveFailed.Store(false)
 			}
 		}
 	}

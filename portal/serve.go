@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"net/url"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -20,8 +19,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/service/followhost"
+	"github.com/edgebft/edgebft/internal/service/frontend"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
-	"github.com/edgebft/edgebft/internal/system/memory"
 	"github.com/edgebft/edgebft/portal/internal/api"
 	"github.com/edgebft/edgebft/portal/internal/broker"
 	"github.com/edgebft/edgebft/portal/internal/exchange"
@@ -30,7 +29,6 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/monitor"
 	"github.com/edgebft/edgebft/portal/internal/nickname"
 	"github.com/edgebft/edgebft/portal/internal/order"
-	"github.com/edgebft/edgebft/portal/internal/page"
 	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/portal/internal/thing"
 	"github.com/edgebft/edgebft/protocols"
@@ -156,20 +154,23 @@ type process struct {
 	scenario cluster.ScenarioPortal // set only if the portal runs as part of an experiment scenario
 	store    *followhost.Store      // nil if the validators certify no blocks
 	directory
-	ledger        *ledger.Ledger
-	clusterLink   *link.Link
-	visitors      visitors
-	monitor       *monitor.Monitor
-	txQueue       *order.Queue
-	relay         relay.Relay
-	peerPortals   *thing.Peers
-	uplink        *exchange.Uplink
-	hubCAs        *x509.CertPool
-	server        *http.Server
-	controlServer *node.Control
-	broker        broker.Broker
-	started       bool
-	fail          context.CancelCauseFunc
+	ledger           *ledger.Ledger
+	clusterLink      *link.Link
+	visitors         visitors
+	monitor          *monitor.Monitor
+	txQueue          *order.Queue
+	relay            relay.Relay
+	peerPortals      *thing.Peers
+	uplink           *exchange.Uplink
+	hubCAs           *x509.CertPool
+	server           *http.Server
+	controlServer    *node.Control
+	broker           broker.Broker
+	started          bool
+	startedAt        time.Time
+	saveFailed       atomic.Bool       // see savePeriodically
+	httpsCertificate *x509.Certificate // the certificate that the server presents, or nil
+	fail             context.CancelCauseFunc
 }
 
 // open loads the portal's configuration and its saved ledger.
@@ -202,7 +203,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	if err := p.clusterLink.Start(); err != nil {
 		return err
 	}
-	p.started = true
+	p.started, p.startedAt = true, time.Now()
 	p.catchUp(ctx)
 	p.clusterLink.CaughtUp()
 	if p.Follow == nil {
@@ -244,6 +245,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	p.httpsCertificate = readHTTPSCertificate(p.Certificate)
 	mux := http.NewServeMux()
 	mux.Handle("/", api.Limited(p.Reads, serveIfStateConfirmed(p.clusterLink.Confirmed, pages)))
 	for _, path := range []string{"/v1/", "/problems/", "/openapi.json"} {
@@ -255,6 +257,9 @@ func (p *process) start(ctx context.Context) (err error) {
 	ln, err := p.listen(ctx, mux)
 	if err != nil {
 		return err
+	}
+	if err := frontend.RecordURL(p.Dir, ln.Addr().String(), "127.0.0.1", p.Certificate != ""); err != nil {
+		p.Logger.Warn("cannot record the address for cluster status", "error", err)
 	}
 	p.server = httpserver.New(mux)
 	if p.IdleTick > 0 {
@@ -320,75 +325,6 @@ func serveIfStateConfirmed(confirmed func() error, pages http.Handler) http.Hand
 		}
 		pages.ServeHTTP(w, r)
 	}
-}
-
-// serveReady handles the readiness probe. The portal is ready if transactions can be ordered and its state is recent.
-func (p *process) serveReady(w http.ResponseWriter, _ *http.Request) {
-	if p.Follow != nil {
-		if problem := p.clusterLink.Uplink().Problem(); problem != "" {
-			http.Error(w, problem, http.StatusServiceUnavailable)
-			return
-		}
-	}
-	if up, need := p.clusterLink.Up(), p.clusterLink.Quorum(); up < need {
-		w.WriteHeader(http.StatusServiceUnavailable)
-		fmt.Fprintf(w, "%d of %d validators can be reached, %d are needed\n", up, p.clusterLink.N(), need)
-		return
-	}
-	if err := errors.Join(p.clusterLink.CheckAge(), p.clusterLink.CheckCommits()); err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		return
-	}
-	_, proved := p.clusterLink.ProvedAge()
-	writeReadyResponse(w, proved)
-}
-
-// writeReadyResponse writes the response of a ready portal. Readiness probes expect a fixed body, so any further
-// information goes into headers.
-func writeReadyResponse(w http.ResponseWriter, ageProved bool) {
-	if !ageProved {
-		w.Header().Set("Edgebft-Age", "unproved")
-	}
-	fmt.Fprintln(w, "ok")
-}
-
-func (p *process) serveMetrics(w http.ResponseWriter, _ *http.Request) {
-	w.Header().Set("Content-Type", "text/plain; version=0.0.4")
-	gauge := func(name, help string, v float64) {
-		fmt.Fprintf(w, "# HELP edgebft_portal_%s %s\n# TYPE edgebft_portal_%s gauge\nedgebft_portal_%s %g\n", name, help, name, name, v)
-	}
-	gauge("transactions", "Transactions in certified blocks that this portal has executed.", float64(p.ledger.Position()))
-	gauge("operations", "The same in ordered operations, of which a bundle is one.", float64(p.ledger.Applied()))
-	if p.Follow == nil {
-		gauge("validators_up", "Validators that this portal is connected to.", float64(p.clusterLink.Up()))
-		gauge("validators", "Validators of the cluster.", float64(p.clusterLink.N()))
-	} else {
-		up := 0.0
-		if p.clusterLink.Uplink() == monitor.UplinkUp {
-			up = 1
-		}
-		gauge("uplink_up", "1 if the portal's follower answers and has an upstream.", up)
-		age := p.ledger.Age(time.Unix(0, p.cluster.Origin), time.Now())
-		gauge("state_age_seconds", "Age of the state that reads return.", age.Seconds())
-	}
-	if age, ok := p.clusterLink.ProvedAge(); ok {
-		gauge("proved_age_seconds", "Time since a quorum of validators vouched for the state.", age.Seconds())
-	}
-	if p.broker != nil {
-		gauge("mqtt_clients", "Clients connected to the broker.", float64(p.broker.Clients()))
-	}
-	gauge("memory_live_bytes", "Heap in use after the last garbage collection.", float64(memory.Live()))
-	if _, usable := memory.Limits(); usable > 0 {
-		gauge("memory_limit_bytes", "Memory that the cgroup and the machine leave to the process.", float64(usable))
-	}
-	if list := p.certificates(); len(list) > 0 {
-		first := slices.MinFunc(list, func(a, b page.Certificate) int { return a.End.Compare(b.End) })
-		gauge("tls_expiry_timestamp_seconds", "When the first TLS certificate that this portal needs expires.", float64(first.End.Unix()))
-	}
-	if at := p.ledger.Certified(); !at.IsZero() {
-		gauge("certificate_age_seconds", "Time since the last certified block arrived.", time.Since(at).Seconds())
-	}
-	exchange.WriteMetrics(w, new(p.uplink.Federation()))
 }
 
 // close stops the components that process.start created, and saves the ledger.

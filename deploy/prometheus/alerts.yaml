@@ -13,11 +13,16 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: requests are pending, but none is being executed"
 
+      # Ledger time advances if more than f replicas have seen a recent tick, so no single replica can hide a stop.
+      - record: job:ledger_time_stopped:count
+        expr: |
+          count by (job) (edgebft_tick_overdue_seconds >= 10)
+          unless count by (job) (edgebft_tick_overdue_seconds < 10) > max by (job) (edgebft_faults_tolerated)
       - alert: EdgebftLedgerTime
         expr: |
-          min by (job) (edgebft_tick_overdue_seconds) > 30
+          job:ledger_time_stopped:count
           and sum by (job) (edgebft_clock_reading{step="signed"}) < max by (job) (edgebft_quorum)
-          and max by (job) (max_over_time(edgebft_clock_reading{step="requested"}[30s])) == 0
+          and max by (job) (edgebft_clock_reading{step="requested"}) == 0
           and count by (job) (edgebft_tick_overdue_seconds) >= max by (job) (edgebft_quorum)
         for: 1m
         labels: {severity: critical, problem: no-collector}
@@ -25,10 +30,10 @@ groups:
           summary: "{{ $labels.job }}: ledger time stands still: no portal collects clock readings"
       - alert: EdgebftLedgerTime
         expr: |
-          min by (job) (edgebft_tick_overdue_seconds) > 30
+          job:ledger_time_stopped:count
           and sum by (job) (edgebft_clock_reading{step="signed"}) < max by (job) (edgebft_quorum)
           and (
-            max by (job) (max_over_time(edgebft_clock_reading{step="requested"}[30s])) == 1
+            max by (job) (edgebft_clock_reading{step="requested"}) == 1
             or count by (job) (edgebft_tick_overdue_seconds) < max by (job) (edgebft_quorum)
           )
         for: 1m
@@ -37,12 +42,28 @@ groups:
           summary: "{{ $labels.job }}: ledger time stands still: too few validators answer"
       - alert: EdgebftLedgerTime
         expr: |
-          min by (job) (edgebft_tick_overdue_seconds) > 30
+          job:ledger_time_stopped:count
           and sum by (job) (edgebft_clock_reading{step="signed"}) >= max by (job) (edgebft_quorum)
         for: 1m
         labels: {severity: critical, problem: not-ordered}
         annotations:
           summary: "{{ $labels.job }}: ledger time stands still: the next tick is signed, but not ordered"
+      - alert: EdgebftValidatorSilent
+        expr: |
+          max by (job, instance) (edgebft_clock_reading{step="signed"} == 0 or up == 0)
+          and on (job) ALERTS{alertname="EdgebftLedgerTime", problem="too-few-answers"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: ledger time stands still, and {{ $labels.instance }} is down or signs no clock reading"
+      # This covers a stop that ends before EdgebftLedgerTime fires, even between two scrapes.
+      - alert: EdgebftLedgerTimeStopped
+        expr: |
+          count by (job) (edgebft_ledger_time_stops_total > edgebft_ledger_time_stops_total offset 15s)
+          > max by (job) (edgebft_faults_tolerated)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: ledger time stopped for more than 10 seconds"
 
       - alert: EdgebftNextFaultStops
         expr: |
@@ -148,6 +169,45 @@ groups:
         labels: {severity: critical}
         annotations: *size
 
+  - name: edgebft-clocks
+    rules:
+      - alert: EdgebftClock
+        expr: |
+          abs(edgebft_clock_timestamp_seconds - timestamp(edgebft_clock_timestamp_seconds)) >= 10
+          or abs(edgebft_portal_clock_timestamp_seconds - timestamp(edgebft_portal_clock_timestamp_seconds)) >= 10
+          or abs(edgebft_gateway_clock_timestamp_seconds - timestamp(edgebft_gateway_clock_timestamp_seconds)) >= 10
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the clock differs from that of Prometheus by {{ $value | humanizeDuration }}"
+
+  # HTTP gateways need a job of their own, with a name that starts with gateway.
+  - name: edgebft-gateways
+    rules:
+      - alert: EdgebftGateway
+        expr: up{job=~"gateway.*"} == 0
+        for: 5m
+        labels: {severity: critical, problem: down}
+        annotations:
+          summary: "{{ $labels.instance }}: the gateway is down"
+      - alert: EdgebftGateway
+        expr: edgebft_gateway_ready == 0
+        for: 1m
+        labels: {severity: critical, problem: cannot-commit}
+        annotations:
+          summary: "{{ $labels.instance }}: the gateway cannot commit requests"
+      - alert: EdgebftGateway
+        expr: edgebft_gateway_writable == 0
+        for: 1m
+        labels: {severity: critical, problem: cannot-write}
+        annotations:
+          summary: "{{ $labels.instance }}: the gateway cannot write its files; check its disk"
+      - alert: EdgebftGateway
+        expr: edgebft_gateway_tls_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning, problem: certificate}
+        annotations:
+          summary: "{{ $labels.instance }}: a certificate of the gateway expires within 14 days"
+
   # Portals need a job of their own, with a name that starts with portal.
   - name: edgebft-portals-and-backups
     rules:
@@ -159,6 +219,24 @@ groups:
         labels: {severity: critical, problem: stale}
         annotations:
           summary: "{{ $labels.instance }}: the portal is down or receives no blocks"
+      - alert: EdgebftPortal
+        expr: edgebft_portal_commit_wait_seconds > 10
+        for: 1m
+        labels: {severity: critical, problem: cannot-commit}
+        annotations:
+          summary: "{{ $labels.instance }}: the portal cannot commit transactions"
+      - alert: EdgebftPortal
+        expr: edgebft_portal_ready == 0 unless edgebft_portal_commit_wait_seconds > 10
+        for: 5m
+        labels: {severity: warning, problem: not-ready}
+        annotations:
+          summary: "{{ $labels.instance }}: the portal is not ready; its /readyz has the reason"
+      - alert: EdgebftPortal
+        expr: edgebft_portal_writable == 0
+        for: 1m
+        labels: {severity: warning, problem: cannot-write}
+        annotations:
+          summary: "{{ $labels.instance }}: the portal cannot write its files; check its disk"
       - alert: EdgebftPortal
         expr: edgebft_portal_tls_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning, problem: certificate}

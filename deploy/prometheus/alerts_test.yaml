@@ -42,6 +42,7 @@ tests:
       - {series: 'edgebft_clock_reading{job="c",step="signed"}', values: '1x20'}
       # One replica that lags is not a stall.
       - {series: 'edgebft_quorum{job="d"}', values: '1x20'}
+      - {series: 'edgebft_faults_tolerated{job="d"}', values: '0x20'}
       - {series: 'edgebft_tick_overdue_seconds{job="d",replica="0"}', values: '0x20'}
       - {series: 'edgebft_tick_overdue_seconds{job="d",replica="1"}', values: '0+30x20'}
       - {series: 'edgebft_clock_reading{job="d",step="signed"}', values: '1x20'}
@@ -56,6 +57,97 @@ tests:
             exp_annotations: {summary: 'b: ledger time stands still: too few validators answer'}
           - exp_labels: {severity: critical, problem: not-ordered, job: c}
             exp_annotations: {summary: 'c: ledger time stands still: the next tick is signed, but not ordered'}
+
+  - name: one replica hides no stop, and the silent validators are named
+    interval: 30s
+    input_series:
+      - {series: 'edgebft_quorum{job="a"}', values: '3x10'}
+      - {series: 'edgebft_faults_tolerated{job="a"}', values: '1x10'}
+      - {series: 'edgebft_tick_overdue_seconds{job="a",instance="pi1"}', values: '0+30x10'}
+      - {series: 'edgebft_tick_overdue_seconds{job="a",instance="pi2"}', values: '0+30x10'}
+      - {series: 'edgebft_tick_overdue_seconds{job="a",instance="pi3"}', values: '0x10'}
+      - {series: 'edgebft_clock_reading{job="a",instance="pi1",step="requested"}', values: '1x10'}
+      - {series: 'edgebft_clock_reading{job="a",instance="pi1",step="signed"}', values: '1x10'}
+      - {series: 'edgebft_clock_reading{job="a",instance="pi2",step="signed"}', values: '1x10'}
+      - {series: 'edgebft_clock_reading{job="a",instance="pi3",step="signed"}', values: '0x10'}
+      - {series: 'up{job="a",instance="pi4"}', values: '0x10'}
+      - {series: 'up{job="b",instance="pi5"}', values: '0x10'}
+    alert_rule_test:
+      - alertname: EdgebftLedgerTime
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical, problem: too-few-answers, job: a}
+            exp_annotations: {summary: 'a: ledger time stands still: too few validators answer'}
+      - alertname: EdgebftValidatorSilent
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, instance: pi3}
+            exp_annotations: {summary: 'a: ledger time stands still, and pi3 is down or signs no clock reading'}
+          - exp_labels: {severity: critical, job: a, instance: pi4}
+            exp_annotations: {summary: 'a: ledger time stands still, and pi4 is down or signs no clock reading'}
+
+  - name: a stop between two scrapes
+    interval: 30s
+    input_series:
+      - {series: 'edgebft_faults_tolerated{job="a"}', values: '1x10'}
+      - {series: 'edgebft_ledger_time_stops_total{job="a",replica="0"}', values: '0 0 1 1 2x6'}
+      - {series: 'edgebft_ledger_time_stops_total{job="a",replica="1"}', values: '0 0 0 0 1x6'}
+    alert_rule_test:
+      - {alertname: EdgebftLedgerTimeStopped, eval_time: 1m} # one replica lagged
+      - alertname: EdgebftLedgerTimeStopped
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a}
+            exp_annotations: {summary: 'a: ledger time stopped for more than 10 seconds'}
+      - {alertname: EdgebftLedgerTimeStopped, eval_time: 3m}
+
+  - name: wrong clocks
+    interval: 1m
+    input_series:
+      - {series: 'edgebft_clock_timestamp_seconds{instance="a"}', values: '1+60x10'}
+      - {series: 'edgebft_clock_timestamp_seconds{instance="b"}', values: '-1800+60x10'}
+      - {series: 'edgebft_portal_clock_timestamp_seconds{instance="c"}', values: '20+60x10'}
+    alert_rule_test:
+      - alertname: EdgebftClock
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: b}
+            exp_annotations: {summary: 'b: the clock differs from that of Prometheus by 30m 0s'}
+          - exp_labels: {severity: warning, instance: c}
+            exp_annotations: {summary: 'c: the clock differs from that of Prometheus by 20s'}
+
+  - name: portals and gateways that do not work
+    interval: 1m
+    input_series:
+      - {series: 'edgebft_portal_commit_wait_seconds{instance="a"}', values: '0+60x10'}
+      - {series: 'edgebft_portal_ready{instance="a"}', values: '0x10'}
+      - {series: 'edgebft_portal_ready{instance="b"}', values: '0x10'}
+      - {series: 'edgebft_portal_writable{instance="c"}', values: '0x10'}
+      - {series: 'up{job="gateways",instance="d"}', values: '0x10'}
+      - {series: 'edgebft_gateway_ready{instance="e"}', values: '0x10'}
+      - {series: 'edgebft_gateway_writable{instance="f"}', values: '0x10'}
+      - {series: 'edgebft_gateway_tls_expiry_timestamp_seconds{instance="g"}', values: '86400x10'}
+    alert_rule_test:
+      - alertname: EdgebftPortal
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: critical, problem: cannot-commit, instance: a}
+            exp_annotations: {summary: 'a: the portal cannot commit transactions'}
+          - exp_labels: {severity: warning, problem: not-ready, instance: b}
+            exp_annotations: {summary: 'b: the portal is not ready; its /readyz has the reason'}
+          - exp_labels: {severity: warning, problem: cannot-write, instance: c}
+            exp_annotations: {summary: 'c: the portal cannot write its files; check its disk'}
+      - alertname: EdgebftGateway
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: critical, problem: down, job: gateways, instance: d}
+            exp_annotations: {summary: 'd: the gateway is down'}
+          - exp_labels: {severity: critical, problem: cannot-commit, instance: e}
+            exp_annotations: {summary: 'e: the gateway cannot commit requests'}
+          - exp_labels: {severity: critical, problem: cannot-write, instance: f}
+            exp_annotations: {summary: 'f: the gateway cannot write its files; check its disk'}
+          - exp_labels: {severity: warning, problem: certificate, instance: g}
+            exp_annotations: {summary: 'g: a certificate of the gateway expires within 14 days'}
 
   - name: no replica to spare
     interval: 1m

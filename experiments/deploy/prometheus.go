@@ -5,10 +5,12 @@ package deploy
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
+	"github.com/edgebft/edgebft/internal/service/frontend"
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
@@ -36,7 +38,31 @@ func (c *Cluster) WriteTargets() error {
 			return err
 		}
 	}
-	return c.writeTargets(prometheusTargetsFile, replicas)
+	return errors.Join(c.writeTargets(prometheusTargetsFile, replicas),
+		c.writeFrontendTargets(frontend.Portal), c.writeFrontendTargets(frontend.Gateway))
+}
+
+// targetGroup is an entry of a file for Prometheus's service discovery.
+type targetGroup struct {
+	Targets []string          `json:"targets"`
+	Labels  map[string]string `json:"labels,omitempty"`
+}
+
+// writeFrontendTargets writes portal-targets.json or gateway-targets.json. It omits front ends that listen only on the
+// loopback interface of another machine.
+func (c *Cluster) writeFrontendTargets(kind frontend.Kind) error {
+	groups := []targetGroup{}
+	for _, e := range frontend.List(c.Cluster) {
+		if e.Kind == kind && e.URL != nil && !e.NeedsTunnel() {
+			labels := map[string]string{"__scheme__": e.URL.Scheme, "identity": e.Name}
+			groups = append(groups, targetGroup{[]string{e.URL.Host}, labels})
+		}
+	}
+	file := string(kind) + "-targets.json"
+	if _, err := os.Stat(c.Path(file)); err != nil && len(groups) == 0 {
+		return nil
+	}
+	return c.writeTargetGroups(file, groups)
 }
 
 func (c *Cluster) writeTargets(file string, names []string) error {
@@ -46,7 +72,11 @@ func (c *Cluster) writeTargets(file string, names []string) error {
 			targets = append(targets, n.Metrics)
 		}
 	}
-	text, err := json.Marshal([]map[string][]string{{"targets": targets}})
+	return c.writeTargetGroups(file, []targetGroup{{Targets: targets}})
+}
+
+func (c *Cluster) writeTargetGroups(file string, groups []targetGroup) error {
+	text, err := json.Marshal(groups)
 	if old, _ := os.ReadFile(c.Path(file)); err != nil || bytes.Equal(old, text) {
 		return err
 	}

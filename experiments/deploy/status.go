@@ -16,6 +16,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/internal/system/netaddr"
 )
 
@@ -31,6 +32,8 @@ type Status struct {
 	Said node.State `json:"said"`
 	// Reason is why the replica did not answer.
 	Reason string `json:"reason,omitempty"`
+	// ClockOffset is how far the clock of the replica's machine is ahead of this machine's, in whole seconds.
+	ClockOffset time.Duration `json:"clock_offset_ns,omitempty"`
 }
 
 // Status polls every replica.
@@ -105,8 +108,9 @@ func (p *process) inspect() (state string, rss int64) {
 
 // poll reads the replica's own report.
 func (st *Status) poll(ctx context.Context, n *node.Node) bool {
-	data, err := fetch(ctx, n, "/status", 1<<20)
+	data, header, err := fetchWithHeader(ctx, n, n.Metrics, "/status", 1<<20)
 	if err == nil {
+		st.ClockOffset = httpserver.ClockOffset(header, time.Now())
 		err = json.Unmarshal(data, &st.Said)
 	}
 	if err == nil && st.Said.ClusterVersion == 0 { // an older release, whose status lacks Unready
@@ -143,26 +147,33 @@ func fetch(ctx context.Context, n *node.Node, path string, maxBytes int64) ([]by
 
 // fetchAt is like fetch, but uses the given address instead of the node's metrics address.
 func fetchAt(ctx context.Context, n *node.Node, address, path string, maxBytes int64) ([]byte, error) {
+	data, _, err := fetchWithHeader(ctx, n, address, path, maxBytes)
+	return data, err
+}
+
+func fetchWithHeader(
+	ctx context.Context, n *node.Node, address, path string, maxBytes int64,
+) ([]byte, http.Header, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, netaddr.URL("http", address)+path, nil)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	res, err := directClient.Do(req)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	data, err := io.ReadAll(io.LimitReader(res.Body, maxBytes))
 	switch err = errors.Join(err, res.Body.Close()); {
 	case err != nil:
-		return nil, err
+		return nil, nil, err
 	case n.Another(res.Header.Get(node.FingerprintHeader)):
-		return nil, errWrongNode
+		return nil, nil, errWrongNode
 	case res.StatusCode == http.StatusNotFound:
-		return nil, errUnknownPath
+		return nil, nil, errUnknownPath
 	case res.StatusCode != http.StatusOK:
-		return nil, errors.New(res.Status)
+		return nil, nil, errors.New(res.Status)
 	}
-	return data, nil
+	return data, res.Header, nil
 }
 
 // pollTimeout bounds one HTTP request to a process, because a paused process never responds.

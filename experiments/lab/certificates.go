@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -210,6 +211,10 @@ func warnOfExpiringCertificates(ctx context.Context, w IO, c *deploy.Cluster) {
 		fmt.Fprintln(out, "the certificates cannot be read:", err)
 		return
 	}
+	arguments := filepath.Clean(c.Dir)
+	if slices.ContainsFunc(c.Present(), c.Elsewhere) { // without --user, the new certificates would not be deployed
+		arguments += " --user USER"
+	}
 	var leaves []string
 	for _, x := range s.All() {
 		expiry := x.Used()
@@ -224,9 +229,18 @@ func warnOfExpiringCertificates(ctx context.Context, w IO, c *deploy.Cluster) {
 		if x.Name == deploy.AuthorityName {
 			command = "authority"
 		}
-		fmt.Fprintf(out, "the certificate of %s expires on %s: edgebft cluster cert %s %s\n", x.Name, expiry.UTC().Format(time.DateOnly), command, filepath.Clean(c.Dir))
+		fmt.Fprintf(out, "the certificate of %s %s: edgebft cluster cert %s %s\n", x.Name, describeExpiry(expiry, now),
+			command, arguments)
 	}
 	if len(leaves) > 0 {
-		fmt.Fprintf(out, "the certificates of %s expire soon: edgebft cluster cert renew %s\n", summarizeNames(leaves), c.Dir)
+		fmt.Fprintf(out, "the certificates of %s expire soon: edgebft cluster cert renew %s\n", summarizeNames(leaves),
+			arguments)
 	}
+}
+
+func describeExpiry(expiry, now time.Time) string {
+	if expiry.Before(now) {
+		return "expired on " + expiry.UTC().Format(time.DateOnly)
+	}
+	return "expires on " + expiry.UTC().Format(time.DateOnly)
 }

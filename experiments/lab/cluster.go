@@ -56,8 +56,11 @@ type ClusterOptions struct {
 	Purge bool
 	// Force lets the command "down" continue even if it cannot stop all replicas that may be running.
 	Force bool
-	// Check makes the command "status" fail if the cluster has no quorum.
+	// Check makes the command "status" fail if the cluster has no quorum, if ledger time has stopped, or if a portal or
+	// gateway does not work.
 	Check bool
+	// SSHConfig is a file for ssh -F. The command "status" needs SSH for portals and gateways that listen on loopback.
+	SSHConfig string
 	// Relays is the number of relays that a new cluster starts with.
 	Relays int
 	// ClusterVersion is the version of the new cluster, or 0 for the newest.

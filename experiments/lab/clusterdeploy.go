@@ -81,6 +81,9 @@ func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 // delay them.
 func (w IO) deploy(ctx context.Context, c *deploy.Cluster, o remote.Options) ([]remote.Machine, error) {
 	o = w.completeSSHOptions(o)
+	if !o.Look {
+		defer w.updatePrometheusTargets(c.Dir)
+	}
 	if list, err := remote.CheckServices(ctx, c.Cluster, o); err != nil {
 		return list, err
 	}
@@ -156,6 +159,9 @@ func ClusterUninstall(ctx context.Context, w IO, dir string, o remote.UninstallO
 	list, err := remote.Uninstall(ctx, c.Cluster, o)
 	if err != nil {
 		return err
+	}
+	if !o.Look {
+		w.updatePrometheusTargets(dir)
 	}
 	for _, m := range list {
 		if m.Offline {

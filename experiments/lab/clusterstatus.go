@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
@@ -17,21 +19,60 @@ import (
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/internal/consensus/pacing"
+	"github.com/edgebft/edgebft/internal/service/frontend"
 )
 
-// ClusterStatus prints the state of every replica.
+// ClusterStatus prints the state of every replica, relay, portal and HTTP gateway.
 func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 	return reportStatus(ctx, w, o, false)
 }
 
-// reportStatus implements ClusterStatus. If the cluster has just started, no portal can have advanced ledger time yet,
-// so a stopped clock causes no warning.
+// findings holds the problems that "cluster status" reports as warnings.
+type findings struct {
+	warnings []string
+	failure  string // the first problem that fails --check
+}
+
+func (f *findings) add(isFailure bool, format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	f.warnings = append(f.warnings, text)
+	if isFailure {
+		f.failure = cmp.Or(f.failure, text)
+	}
+}
+
+// examineSite finds the problems of ledger time, wall clocks, portals and gateways.
+func examineSite(members []deploy.Status, h clusterHealth, frontends []frontend.Report) (f findings) {
+	if delay := stoppedFor(members, h.f); delay > 0 {
+		cause := describeStopCause(members, h, frontends)
+		hasPortal := slices.ContainsFunc(frontends, func(r frontend.Report) bool {
+			return r.Kind == frontend.Portal && (r.URL != nil || r.Machine != "")
+		})
+		// A new marketplace passes the check until its first portal is set up.
+		f.add(hasPortal || cause != noCollectorCause, "ledger time has stood still for %v: %s", delay, cause)
+	}
+	if problem := describeWrongClocks(members, frontends); problem != "" {
+		f.add(false, "%s", problem)
+	}
+	f.addFrontendFindings(frontends, time.Now())
+	return f
+}
+
+// reportStatus implements ClusterStatus. If the cluster has just started, its portals and gateways need not run yet, so
+// neither they nor ledger time are checked.
 func reportStatus(ctx context.Context, w IO, o ClusterOptions, justStarted bool) error {
 	c, _, err := openToRead(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}
+	var frontends []frontend.Report
+	var polling sync.WaitGroup
+	if !justStarted {
+		_ = c.WriteTargets() // adds front ends that were started by hand; the directory may be read-only
+		polling.Go(func() { frontends = frontend.Poll(ctx, frontend.List(c.Cluster), o.SSHConfig) })
+	}
 	list, err := c.Status(ctx)
+	polling.Wait()
 	if err != nil {
 		return err
 	}
@@ -46,20 +87,31 @@ func reportStatus(ctx context.Context, w IO, o ClusterOptions, justStarted bool)
 	_, f := c.Size()
 	markDivergenceByPanics(list, f)
 	h := healthOf(c, list)
-	if problem := describeStoppedClock(list, h); problem != "" && !justStarted {
-		defer fmt.Fprintln(w.Err, "warning:", problem)
+	var site findings
+	var verdict error
+	if !justStarted {
+		isOutsider := func(st deploy.Status) bool { return !slices.Contains(c.Present(), st.Replica) }
+		site = examineSite(slices.DeleteFunc(slices.Clone(list), isOutsider), h, frontends)
 	}
+	defer func() {
+		for _, warning := range site.warnings {
+			if verdict == nil || warning != verdict.Error() {
+				fmt.Fprintln(w.Err, "warning:", warning)
+			}
+		}
+	}()
 	stateUsage := latestStateUsage(list)
 	if stateUsage != nil && stateUsage.Warning() != "" {
 		defer fmt.Fprintf(w.Err, "warning: %s; to raise the budget, run: %s\n", stateUsage.Warning(),
 			cluster.BudgetCommand(c.Cluster))
 	}
-	var verdict error
 	diverged := slices.IndexFunc(list, func(st deploy.Status) bool { return st.Said.DivergedAt > 0 })
 	if o.Check && diverged >= 0 {
 		verdict = exit.Errorf(exit.Liveness, "%s; %s", describeDivergence(&list[diverged]), divergence.Remedy)
 	} else if o.Check && h.spareFaults() < 0 {
 		verdict = exit.Errorf(exit.Liveness, "%s", h)
+	} else if o.Check && site.failure != "" {
+		verdict = exit.Errorf(exit.Liveness, "%s", site.failure)
 	}
 	if w.JSON {
 		return cmp.Or(w.printJSON(list), verdict)
@@ -68,9 +120,15 @@ func reportStatus(ctx context.Context, w IO, o ClusterOptions, justStarted bool)
 	if diverged >= 0 && !o.Check {
 		fmt.Fprintln(w.Out, divergence.Remedy)
 	}
+	if !justStarted {
+		printClockOffsets(w.Out, list)
+	}
 	printRelays(w.Out, c.RelayStatus(ctx))
 	if err := printPortals(ctx, w, c); err != nil {
 		return err
+	}
+	if !cluster.HasScenarioPortals(c.Cluster) {
+		printFrontends(w.Out, frontends)
 	}
 	if slices.ContainsFunc(list, func(st deploy.Status) bool { return st.Said.Edge }) {
 		fmt.Fprintln(w.Out, "the replicas run with options.edge")
@@ -202,12 +260,15 @@ func healthOf(c *deploy.Cluster, list []deploy.Status) clusterHealth {
 	members, f := c.Size()
 	h := newClusterHealth(c, members, f, 0)
 	for _, st := range list {
-		if st.State == "up" && !st.Said.Learns && !st.Said.Unready && st.Said.DivergedAt == 0 &&
-			slices.Contains(c.Present(), st.Replica) {
+		if isAvailable(&st) && slices.Contains(c.Present(), st.Replica) {
 			h.availableCount++
 		}
 	}
 	return h
+}
+
+func isAvailable(st *deploy.Status) bool {
+	return st.State == "up" && !st.Said.Learns && !st.Said.Unready && st.Said.DivergedAt == 0
 }
 
 // spareFaults returns the number of further faults that the cluster tolerates. It is negative without a quorum.

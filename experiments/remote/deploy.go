@@ -20,8 +20,11 @@ type Options struct {
 	User string
 	// SSHConfig is a file for ssh -F, or "" for the default configuration.
 	SSHConfig string
-	// The field Without lists the replicas to skip because their machines are lost.
+	// The field Without lists the replicas to skip because their machines are lost. The portals, gateways and
+	// followers on those machines are skipped too.
 	Without []int
+	// WithoutServices names further portals, gateways and followers to skip.
+	WithoutServices []string
 	// Programs lists the candidate daemon binaries. Each machine gets the first binary that it can run. See the function
 	// Programs.
 	Programs []string

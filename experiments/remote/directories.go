@@ -114,7 +114,8 @@ func (m *machine) installDirProblems(ctx context.Context) (list []string) {
 		// Ignore problems with the binary's directory if the binary is already installed, because operators may make the
 		// system read-only after the installation.
 		if fault != "" && (isState || !m.hasCurrentProgram(ctx)) {
-			list = append(list, fault+"; free space there, or remount its file system with the options rw,exec")
+			list = append(list, fault+"; free space there, or remount its file system with the options rw,exec"+
+				m.exclusionAdvice())
 		}
 	}
 	return list

@@ -58,7 +58,8 @@ func DeployFollowers(ctx context.Context, c *node.Cluster, o Options, names ...s
 		return nil, err
 	}
 	followers = slices.DeleteFunc(followers, func(f followerdir.Follower) bool {
-		return f.Host == "" || !f.Valid() || len(names) > 0 && !slices.Contains(names, f.Name) || o.shouldSkip(f.Host)
+		return f.Host == "" || !f.Valid() || len(names) > 0 && !slices.Contains(names, f.Name) ||
+			o.shouldSkip(ctx, c, f.Name, f.Host)
 	})
 	o.serializeProgressOutput()
 	list, errs := make([]Machine, len(followers)), make([]error, len(followers))
@@ -86,7 +87,8 @@ func DeployFollowers(ctx context.Context, c *node.Cluster, o Options, names ...s
 	_ = leaves.Wait() // the errors are in errs
 	list = slices.DeleteFunc(list, func(m Machine) bool { return m.Follower == "" })
 	if err := errors.Join(errs...); err != nil {
-		return list, withResumeAdvice(ctx, fmt.Errorf("these followers failed (cluster follower remove revokes lost ones):\n%w", err))
+		return list, withResumeAdvice(ctx, fmt.Errorf("these followers failed (--exclude NAME skips a lost one, "+
+			"and cluster follower remove revokes it):\n%w", err))
 	}
 	return list, nil
 }

@@ -43,38 +43,13 @@ const (
 )
 
 // DeployGateways installs or updates HTTP gateways as systemd services, one at a time.
-func DeployGateways(ctx context.Context, c *node.Cluster, o Options) (list []Machine, err error) {
+func DeployGateways(ctx context.Context, c *node.Cluster, o Options) ([]Machine, error) {
 	all, err := gatewayMachines(c, &o)
-	all = slices.DeleteFunc(all, func(m *machine) bool { return o.shouldSkip(m.Destination) })
-	if len(all) == 0 {
-		return nil, err
-	}
-	disconnect, err := shareConnections(all)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, disconnect()) }()
-	problems := func(m *machine) []string {
-		return append(m.gatewayProblems(c, &o), gatewayService.problems(ctx, m, c.Path(m.Gateway), &o)...)
-	}
-	if err := checkMachines(ctx, all, o.Programs, problems); err != nil {
-		if allReached(all) {
-			return machineReports(all), err
-		}
-		return machineReports(all), fmt.Errorf("%w\nIf a gateway's address has changed, pass it to cluster deploy --gateways; "+
-			"if its machine is lost, revoke its identity", err)
-	}
-	for _, m := range all {
-		// Clear the fields Due and Active, because they describe the machine's replica and not the service that is being
-		// deployed.
-		if m.Found.Due, m.Found.Active = false, false; !o.Look {
-			if err := m.installGateway(ctx, c, &o); err != nil {
-				return list, withResumeAdvice(ctx, m.wrapError(err))
-			}
-		}
-		list = append(list, m.Machine)
-	}
-	return list, nil
+	return gatewayService.deployFrontends(ctx, c, &o, all, func(m *machine) []string { return m.gatewayProblems(c, &o) },
+		func(m *machine) error { return m.installGateway(ctx, c, &o) })
 }
 
 // gatewayMachines returns the machines of all unrevoked gateways that are either already deployed or named in the
@@ -192,6 +167,9 @@ func (m *machine) installGateway(ctx context.Context, c *node.Cluster, o *Option
 		}
 	}
 	if err := os.WriteFile(flagsPath+deployedSuffix, flags, 0o644); err != nil {
+		return err
+	}
+	if err := gatewayService.recordURL(ctx, m, own, flags); err != nil {
 		return err
 	}
 	out, err := m.run(ctx, gatewayStartScript, nil)

@@ -3,7 +3,6 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,8 +50,8 @@ type machine struct {
 // label names the machine in messages.
 func (m *machine) label() string {
 	switch {
-	case m.Portal != "" || m.Gateway != "" || m.Follower != "":
-		return cmp.Or(m.Portal, m.Gateway, m.Follower) + ", " + m.Destination
+	case m.serviceName() != "":
+		return m.serviceName() + ", " + m.Destination
 	case m.Replica < 0:
 		return m.Destination
 	}

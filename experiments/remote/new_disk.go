@@ -3,7 +3,6 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,10 +42,7 @@ func ReinstallServices(ctx context.Context, c *node.Cluster, o Options) error {
 	if err != nil {
 		return err
 	}
-	hostName := func(destination string) string {
-		name, _ := o.machineAt(destination).hostName(ctx) // expands an alias of the SSH configuration
-		return cmp.Or(name, hostOf(destination))
-	}
+	hostName := func(destination string) string { return o.machineAt(destination).networkName(ctx) }
 	var hosts []string
 	for _, m := range replicas {
 		host, _, _ := net.SplitHostPort(m.address)
@@ -57,9 +53,4 @@ func ReinstallServices(ctx context.Context, c *node.Cluster, o Options) error {
 	_, portalErr := DeployPortals(ctx, c, o)
 	_, gatewayErr := DeployGateways(ctx, c, o)
 	return errors.Join(followerErr, portalErr, gatewayErr)
-}
-
-// shouldSkip reports whether a deployment leaves out the services at a destination.
-func (o *Options) shouldSkip(destination string) bool {
-	return o.isSelected != nil && !o.isSelected(destination)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/portalfiles"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/service/frontend"
 	"github.com/edgebft/edgebft/nettcp"
 )
 
@@ -43,9 +44,9 @@ const (
 
 // Files in a portal's directory on the operator's machine.
 const (
-	destinationFile      = "machine"    // holds the portal's SSH destination
-	localPortalFlagsFile = "portal.env" // the flags of "edgebft portal serve"
-	deployedSuffix       = ".deployed"  // suffix of the local copy of the most recently deployed flags file
+	destinationFile      = frontend.MachineFile // holds the portal's SSH destination
+	localPortalFlagsFile = "portal.env"         // the flags of "edgebft portal serve"
+	deployedSuffix       = ".deployed"          // suffix of the local copy of the most recently deployed flags file
 )
 
 // portalMachines returns the machines of all unrevoked portals that are either already deployed or named in the
@@ -114,37 +115,13 @@ func (o *Options) machineAt(destination string) *machine {
 }
 
 // DeployPortals installs or updates the portals of a marketplace as systemd services, one at a time.
-func DeployPortals(ctx context.Context, c *node.Cluster, o Options) (list []Machine, err error) {
+func DeployPortals(ctx context.Context, c *node.Cluster, o Options) ([]Machine, error) {
 	all, err := portalMachines(c, &o)
-	all = slices.DeleteFunc(all, func(m *machine) bool { return o.shouldSkip(m.Destination) })
-	if len(all) == 0 {
-		return nil, err
-	}
-	disconnect, err := shareConnections(all)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, disconnect()) }()
-	problems := func(m *machine) []string {
-		return append(m.portalProblems(c, &o), portalService.problems(ctx, m, c.Path(m.Portal), &o)...)
-	}
-	if err := checkMachines(ctx, all, o.Programs, problems); err != nil {
-		if cluster.HasScenarioPortals(c) || allReached(all) {
-			return machineReports(all), err
-		}
-		return machineReports(all), fmt.Errorf("%w\nIf a portal's address has changed, pass it to cluster deploy --portals; if its machine is lost, revoke its identity", err)
-	}
-	for _, m := range all {
-		// Clear the fields Due and Active, because they describe the machine's replica and not the service that is being
-		// deployed.
-		if m.Found.Due, m.Found.Active = false, false; !o.Look {
-			if err := m.installPortal(ctx, c, &o); err != nil {
-				return list, withResumeAdvice(ctx, m.wrapError(err))
-			}
-		}
-		list = append(list, m.Machine)
-	}
-	return list, nil
+	return portalService.deployFrontends(ctx, c, &o, all, func(m *machine) []string { return m.portalProblems(c, &o) },
+		func(m *machine) error { return m.installPortal(ctx, c, &o) })
 }
 
 func (m *machine) portalProblems(c *node.Cluster, o *Options) []string {
@@ -247,6 +224,9 @@ func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options
 	}
 	if err == nil {
 		err = os.WriteFile(filepath.Join(own, localPortalFlagsFile+deployedSuffix), flags, 0o644)
+	}
+	if err == nil && !cluster.HasScenarioPortals(c) {
+		err = portalService.recordURL(ctx, m, own, flags)
 	}
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@
 package remote
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,15 +18,18 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-func newMarketplace(t *testing.T) *deploy.Cluster {
+func newMarketplace(t *testing.T) *deploy.Cluster { return newMarketplaceWithPortals(t, 1) }
+
+func newMarketplaceWithPortals(t *testing.T, count int) *deploy.Cluster {
 	genesis, _, err := founders.Trial(4)
 	require.NoError(t, err)
 	s, err := deploy.FoundedScenario(run.Catalog(), genesis, nil)
 	require.NoError(t, err)
 	dir := filepath.Join(t.TempDir(), "edge")
-	require.NoError(t, deploy.Init(dir, deploy.InitOptions{Scenario: s, Host: "127.0.0.1", Fsync: "always", Log: "info", Now: time.Now(), Genesis: genesis, Portals: 1}))
+	require.NoError(t, deploy.Init(dir, deploy.InitOptions{Scenario: s, Host: "127.0.0.1", Fsync: "always", Log: "info", Now: time.Now(), Genesis: genesis, Portals: count}))
 	c, err := deploy.Open(dir, run.Catalog())
 	require.NoError(t, err)
 	return c
@@ -94,4 +98,38 @@ func TestStandbyPortalMayTakeOverTheClock(t *testing.T) {
 	flags := string(mustReadFile(t, filepath.Join(dir, localPortalFlagsFile)))
 	require.Contains(t, flags, "--listen 127.0.0.1:8080")
 	require.NotContains(t, flags, "--no-clock")
+}
+
+func TestLostMachineDoesNotBlockTheOtherPortal(t *testing.T) {
+	testenv.Campaign(t)
+	t.Parallel()
+	if !isolateNetwork(t) {
+		return
+	}
+	machines, config := startMachines(t, 1)
+	c := newMarketplaceWithPortals(t, 2).Cluster
+	self, err := os.Executable()
+	require.NoError(t, err)
+	const lost = "ssh://127.0.0.1:1" // the host of the replicas, on a closed port
+	require.NoError(t, os.WriteFile(c.Path("portal-0/"+destinationFile), []byte(lost), 0o644))
+	o := Options{SSHConfig: config, Programs: []string{self}, Say: t.Logf, Portals: []string{"", "m0"}}
+	_, err = DeployPortals(t.Context(), c, o)
+	require.ErrorContains(t, err, "--exclude portal-0")
+	require.Equal(t, "1", machines[0].countServiceStarts(t))
+
+	byName, byReplica := o, o
+	byName.WithoutServices, byReplica.Without = []string{"portal-0"}, []int{0}
+	for i, o := range []Options{byName, byReplica} {
+		flags := fmt.Sprint("FLAGS=--listen :808", i)
+		require.NoError(t, os.WriteFile(c.Path("portal-1/portal.env"), []byte(flags), 0o644))
+		list, err := DeployPortals(t.Context(), c, o)
+		require.NoError(t, err)
+		require.Len(t, list, 1)
+		require.Equal(t, flags, machines[0].runDirectly(t, "cat "+portalFlagsFile))
+		require.Equal(t, fmt.Sprintf("http://%s:808%d\n", machines[0].address, i),
+			string(mustReadFile(t, c.Path("portal-1/url"))))
+	}
+	o.WithoutServices = []string{"portal-2"}
+	_, err = CheckServices(t.Context(), c, o)
+	require.ErrorContains(t, err, "does not exist")
 }

@@ -28,6 +28,9 @@ var checkReadableScript string
 // the problems of the replicas. An unreachable machine is an error only if the options name that machine, because a
 // lost portal must not block the deployment of the replicas' certificates.
 func CheckServices(ctx context.Context, c *node.Cluster, o Options) ([]Machine, error) {
+	if err := o.checkExcludedServices(c); err != nil {
+		return nil, err
+	}
 	o.Look, o.Say = true, func(string, ...any) {}
 	var relays []string
 	for _, f := range followerdir.Relays(c) {
@@ -59,16 +62,20 @@ func CheckServices(ctx context.Context, c *node.Cluster, o Options) ([]Machine, 
 
 // service describes a systemd service whose command-line flags are in a file that the operator edits.
 type service struct {
-	command, flagsFile string
-	stateDir, workDir  string
+	command, flagsFile   string
+	stateDir, workDir    string
+	defaultListenAddress string
 	// optionalFiles are copied from the identity's directory to the machine's node directory, if they exist.
 	optionalFiles []string
 }
 
 var (
-	portalService  = service{"portal", localPortalFlagsFile, portalStateDir, "/", []string{"https.crt", "https.key"}}
+	portalService = service{
+		"portal", localPortalFlagsFile, portalStateDir, "/", "127.0.0.1:8080", []string{"https.crt", "https.key"},
+	}
 	gatewayService = service{
-		"gateway", localGatewayFlagsFile, gatewayStateDir, gatewayNodeDir, []string{"https.crt", "https.key", "token"},
+		"gateway", localGatewayFlagsFile, gatewayStateDir, gatewayNodeDir, "127.0.0.1:8470",
+		[]string{"https.crt", "https.key", "token"},
 	}
 )
 

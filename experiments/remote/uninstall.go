@@ -8,8 +8,6 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +16,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/service/frontend"
 )
 
 //go:embed script/uninstall.sh
@@ -111,7 +110,7 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 	}
 	for _, m := range all {
 		if x := m.Found.installedGateway(c); x != nil && hostOf(deployedDestination(c, x.Name)) == hostOf(m.Destination) {
-			if err := os.Remove(filepath.Join(c.Path(x.Name), destinationFile)); err != nil {
+			if err := frontend.RemoveRecord(c.Path(x.Name)); err != nil {
 				return nil, err
 			}
 		}
@@ -209,5 +208,5 @@ func (m *machine) uninstall(ctx context.Context, c *node.Cluster, units []string
 	if _, err := m.run(ctx, uninstallScript, nil, units...); err != nil || !current {
 		return err
 	}
-	return os.RemoveAll(filepath.Join(c.Path(x.Name), destinationFile))
+	return frontend.RemoveRecord(c.Path(x.Name))
 }

@@ -58,11 +58,14 @@ SSH. DIR defaults to ` + defaultClusterDir + ".",
 		o.Set, o.AdoptPortals = upSet(), !up.Flags().Changed("portals")
 		return lab.ClusterUp(cmd.Context(), c.labIO(), o)
 	}
-	status := &cobra.Command{Use: "status [DIR]", Short: "show the state, memory use, view and height of each replica", Args: cobra.MaximumNArgs(1), RunE: func(cmd *cobra.Command, args []string) error {
+	status := &cobra.Command{Use: "status [DIR]", Short: "show the state of each replica, portal and gateway", Args: cobra.MaximumNArgs(1), RunE: func(cmd *cobra.Command, args []string) error {
 		dir(args)
 		return lab.ClusterStatus(cmd.Context(), c.labIO(), o)
 	}}
-	status.Flags().BoolVar(&o.Check, "check", false, "exit with code 4 unless a quorum of members is ready and none has diverged")
+	status.Flags().BoolVar(&o.Check, "check", false,
+		"exit with code 4 without a quorum, or if a replica has diverged, ledger time stops, or a portal or gateway fails")
+	status.Flags().StringVar(&o.SSHConfig, "ssh-config", "",
+		"configuration file for ssh -F, to reach portals and gateways that listen on loopback (default: ~/.ssh/config)")
 	fault := &cobra.Command{
 		Use: "fault KIND ... [DIR]", Short: "inject a replica or network fault", Args: cobra.MinimumNArgs(1),
 		Long: `Replica faults:

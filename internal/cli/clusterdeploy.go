@@ -31,7 +31,7 @@ The command is idempotent: rerun it after a change or an error. Replicas restart
 	}
 	f := cmd.Flags()
 	addSSHFlags(f, &o.Options)
-	f.IntSliceVar(&o.Without, "exclude", nil, "replicas to skip because their hosts are lost")
+	f.Var(excludeFlag{&o.Options}, "exclude", excludeUsage)
 	addFlagAlias(f, "exclude", "without")
 	f.Var(newDestinationsFlag(&o.Portals), "portals", "hosts on which to install portal-0, portal-1 and so on; later deployments remember them")
 	f.StringToStringVar(&o.Gateways, "gateways", nil,

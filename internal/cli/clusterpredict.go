@@ -23,7 +23,7 @@ disturbed the measurement. The load stays in the ledger, so a cluster with a gen
 	f := cmd.Flags()
 	f.StringVar(&o.Topology, "topology", "", "topology name or file to simulate (default: the scenario's)")
 	f.StringVar(&o.Costs, "costs", "", "CPU profile name or file to simulate (default: the scenario's)")
-	f.DurationVar(&o.Duration, "duration", 0, "measurement duration (default: 30s, or up to 10m for 1,000 transactions)")
+	f.DurationVar(&o.Duration, "duration", 0, "measurement duration (default: enough for 6,000 transactions, but 30s to 10m)")
 	markShorthand(f, "topology", "topology")
 	markShorthand(f, "costs", "costs")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

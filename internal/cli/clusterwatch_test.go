@@ -55,7 +55,7 @@ func TestDocumentedPrometheusAlertsOfADeadRelay(t *testing.T) {
 	rules, err := os.ReadFile("../../deploy/prometheus/alerts.yaml")
 	require.NoError(t, err)
 	// Use the documented configuration and alerts, but with shorter waiting times.
-	config := strings.ReplaceAll(regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(string(page))[1], "15s", "1s")
+	config := strings.ReplaceAll(regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(string(page))[1], "5s", "1s")
 	rules = regexp.MustCompile(`for: \w+`).ReplaceAll(rules, []byte("for: 0s"))
 	require.NoError(t, os.WriteFile(filepath.Join(o.dir, "alerts.yaml"), rules, 0o644))
 	query := startPrometheus(t, t.Context(), program, o.dir, []byte(config))

@@ -36,5 +36,5 @@ func addDryRunFlag(f *pflag.FlagSet, p *bool) {
 func addDeployFlags(f *pflag.FlagSet, o *remote.Options) {
 	addSSHFlags(f, o)
 	f.Lookup("user").Usage += "; also runs cluster deploy"
-	f.IntSliceVar(&o.Without, "exclude", nil, "replicas that the deployment skips because their hosts are lost")
+	f.Var(excludeFlag{o}, "exclude", excludeUsage)
 }

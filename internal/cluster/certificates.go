@@ -118,15 +118,17 @@ func KeepCertificates(ctx context.Context, c *Cluster, n *Node, h *nettcp.Host, 
 		logger = slog.Default()
 	}
 	k := &certReloader{certFile: n.CertificateFile(), caFile: c.AuthorityFile(), host: h, logger: logger}
-	t := time.NewTicker(certReloadInterval)
-	defer t.Stop()
 	for {
 		k.reload()
 		k.warnOfExpiry(time.Now())
+		interval := certReloadInterval
+		if own, authorities := h.Certificates(); Ends(own, Issuer(own, authorities)).Before(time.Now()) {
+			interval = 5 * time.Second // the process is cut off until it finds the renewed certificate
+		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-t.C:
+		case <-time.After(interval):
 		case <-now:
 			k.lastError = "" // an explicit reload logs its error again
 		}

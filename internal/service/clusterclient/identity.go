@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/cluster/registry"
@@ -90,4 +91,14 @@ func (id *Identity) creationHint() string {
 // InUse returns an error that wraps ErrIdentityInUse and explains how to create another identity.
 func (id *Identity) InUse() error {
 	return fmt.Errorf("%s: %w; %s", id.Dir, ErrIdentityInUse, id.creationHint())
+}
+
+// CertificateExpiry returns when the identity's certificate or its CA expires, or zero if the file cannot be read.
+func (id *Identity) CertificateExpiry() time.Time {
+	own, err := cluster.ReadCertificates(id.node.CertificateFile())
+	if err != nil {
+		return time.Time{}
+	}
+	authorities, _ := cluster.ReadCertificates(id.cluster.AuthorityFile())
+	return cluster.Ends(own[0], cluster.Issuer(own[0], authorities))
 }

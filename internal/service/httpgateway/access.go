@@ -89,7 +89,7 @@ func (a *accessPolicy) check(r *http.Request) error {
 	switch {
 	case a.tokenDigest == nil && !a.devicesOnly && r.URL.Path != devicePath:
 		return httpserver.RequireLoopbackHost(r, "use 127.0.0.1, or set --token-file")
-	case r.URL.Path == devicePath || r.URL.Path == readyPath:
+	case r.URL.Path == devicePath || r.URL.Path == readyPath || r.URL.Path == metricsPath:
 		return nil
 	case a.devicesOnly:
 		return unauthorized.With("this gateway has no --token-file, and accepts only signed requests at POST %s", devicePath)

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/service/clusterclient"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -16,6 +17,7 @@ const (
 	invokePath              = "/v1/invoke"
 	devicePath              = "/v1/device"
 	readyPath               = "/readyz"
+	metricsPath             = "/metrics"
 	maxIdempotencyKeyLength = 255
 	// transferTimeout is the time to read a request and write its response, in addition to the wait for the result.
 	transferTimeout = time.Minute
@@ -24,6 +26,7 @@ const (
 type handler struct {
 	access            *accessPolicy
 	link              *link
+	identity          *clusterclient.Identity // for /metrics
 	deduplicator      deduplicator
 	timeout           time.Duration
 	clusterID         uint64
@@ -61,6 +64,9 @@ func (h *handler) route(w http.ResponseWriter, r *http.Request) error {
 		if err := h.link.checkReady(r.Context()); err != nil {
 			return httpserver.Unavailable.With("%v", err)
 		}
+		return nil
+	case r.URL.Path == metricsPath:
+		h.serveMetrics(w)
 		return nil
 	case r.URL.Path != invokePath && r.URL.Path != devicePath:
 		return notFound.With("%q is not a route; use POST %s, POST %s or GET %s",

@@ -108,7 +108,8 @@ func (l *link) checkReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if l.readinessProbe.scheduleAndWait(ctx) != nil {
-		return fmt.Errorf("the cluster did not commit a no-op within %v; check edgebft cluster status", probeTimeout)
+		return fmt.Errorf("this gateway could not commit a no-op within %v; if edgebft cluster status shows a quorum "+
+			"and other clients commit, read the gateway's log", probeTimeout)
 	}
 	return nil
 }

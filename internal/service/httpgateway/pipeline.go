@@ -133,3 +133,10 @@ func (p *pipeline) sinceCommit() time.Duration {
 	defer p.mu.Unlock()
 	return time.Since(p.lastCommitAt)
 }
+
+// longestWait returns how long the oldest request in flight has waited for its result.
+func (p *pipeline) longestWait() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.batcher.LongestWait(p.now())
+}

@@ -18,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/cluster/registry"
 	"github.com/edgebft/edgebft/internal/service/clusterclient"
+	"github.com/edgebft/edgebft/internal/service/frontend"
 	"github.com/edgebft/edgebft/internal/service/keystore"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/internal/system/netaddr"
@@ -111,7 +112,12 @@ func Serve(ctx context.Context, o Options) (err error) {
 		o.Logger.Info("without --token-file, this gateway accepts only signed requests")
 	}
 	clusterID, _ := id.Owner()
-	return serveHTTP(ctx, listener, &o, newHandler(access, l, uint64(clusterID)))
+	h := newHandler(access, l, uint64(clusterID))
+	h.identity = id
+	if err := frontend.RecordURL(id.Dir, listener.Addr().String(), "127.0.0.1", access.tls != nil); err != nil {
+		o.Logger.Warn("cannot record the address for cluster status", "error", err)
+	}
+	return serveHTTP(ctx, listener, &o, h)
 }
 
 func openKeyStore(id *clusterclient.Identity, o *Options) (*keystore.Store, error) {

@@ -13,12 +13,18 @@ const Resync = "resync"
 func (l *Ledger) publishClock() {
 	c := l.view.Clock()
 	if old := l.clock.Swap(&c); old != nil && old.Tick != c.Tick {
-		l.lastTickUnixNanos.Store(time.Now().UnixNano())
+		l.lastTickAt.Store(new(time.Now()))
 	}
 }
 
-// TickArrived returns the time at which this ledger copy last executed a clock tick.
-func (l *Ledger) TickArrived() time.Time { return time.Unix(0, l.lastTickUnixNanos.Load()) }
+// TickArrived returns the time at which this ledger copy last executed a clock tick, or zero. The time has a monotonic
+// clock reading.
+func (l *Ledger) TickArrived() time.Time {
+	if at := l.lastTickAt.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
+}
 
 // Wall converts a ledger time to wall-clock time, in ms since the cluster's time origin.
 func (l *Ledger) Wall(ms uint64) uint64 { return l.clock.Load().Wall(ms) }

@@ -29,13 +29,13 @@ type Ledger struct {
 	// committee unchanged. Only the caller of Apply may access this field.
 	Committee func(applied uint64) *market.Committee
 
-	scheme            protocols.AppScheme
-	genesis           *market.Genesis
-	validSignatures   signatureCache
-	signatureBatches  sharedBatches
-	clock             atomic.Pointer[market.Clock] // see publishClock
-	progress          atomic.Pointer[Progress]
-	lastTickUnixNanos atomic.Int64 // in Unix ns
+	scheme           protocols.AppScheme
+	genesis          *market.Genesis
+	validSignatures  signatureCache
+	signatureBatches sharedBatches
+	clock            atomic.Pointer[market.Clock] // see publishClock
+	progress         atomic.Pointer[Progress]
+	lastTickAt       atomic.Pointer[time.Time]
 
 	mu                 sync.RWMutex
 	view               View

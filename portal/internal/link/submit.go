@@ -99,6 +99,13 @@ func (l *Link) observeClock() clockview.Observation {
 	return o
 }
 
+// CommitWait returns how long the oldest request in flight has waited for its result. Every portal submits a request at
+// startup, so this also exposes an idle standby whose requests the validators ignore.
+func (l *Link) CommitWait() (wait time.Duration) {
+	l.host.Do(l.outbox.batcherClientID, func(env protocols.LoadEnv) { wait = l.outbox.batcher.LongestWait(env.Now()) })
+	return wait
+}
+
 // CaughtUp records that the ledger copy has applied all blocks that were ordered before the portal started.
 func (l *Link) CaughtUp() { l.caughtUp.Store(true) }
 

@@ -3,7 +3,6 @@
 package link
 
 import (
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -15,9 +14,6 @@ import (
 
 // releaseCheckInterval is how often a tickClient checks whether it may release the result that it is withholding.
 const releaseCheckInterval = 100 * time.Millisecond
-
-// maxTickWait is how long a clock tick may wait for its result before the portal reports that it is not ready.
-const maxTickWait = 10 * time.Second
 
 // tickClient submits the collector's clock ticks, one at a time, and reports their latency. To enforce minPeriod, it
 // withholds the result of the previous tick from the collector. Delaying the next tick instead would make that tick's
@@ -34,16 +30,6 @@ type tickClient struct {
 	withheldResult protocols.Completion
 
 	pendingSince atomic.Pointer[time.Time] // nil unless a tick waits for its result
-}
-
-// CheckCommits returns an error if this portal's clock tick has waited longer than maxTickWait for its result. The
-// check also applies to a standby portal, because a standby starts sending ticks once no ticks arrive from other
-// portals.
-func (l *Link) CheckCommits() error {
-	if since := l.tickClient.pendingSince.Load(); since != nil && time.Since(*since) > maxTickWait {
-		return fmt.Errorf("the validators did not commit a clock tick within %v; check edgebft cluster status", maxTickWait)
-	}
-	return nil
 }
 
 // Start implements protocols.Node.

@@ -4,7 +4,6 @@ package link
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -76,17 +75,4 @@ func TestTickClientDeclaresIdleTime(t *testing.T) {
 			require.Equal(t, want, p.(*market.ClockTick).IdleMS)
 		}
 	}
-}
-
-func TestOverdueTickFailsReadiness(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := &Link{tickClient: tickClient{Client: new(recordingClient), env: new(pacedEnv), onLatency: func(time.Duration) {}}}
-		l.tickClient.Invoke(1, nil)
-		<-time.After(maxTickWait) // simulated time
-		require.NoError(t, l.CheckCommits())
-		<-time.After(time.Second)
-		require.ErrorContains(t, l.CheckCommits(), "did not commit")
-		l.tickClient.onCompletion(0, protocols.Completion{})
-		require.NoError(t, l.CheckCommits())
-	})
 }

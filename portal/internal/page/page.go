@@ -46,6 +46,8 @@ type Options struct {
 	Uplink func() monitor.Uplink
 	// ClockProblem, if set, returns why ledger time is behind. It must not be set together with Uplink.
 	ClockProblem func() monitor.ClockProblem
+	// TickDelay, if set, returns how long the next clock tick is overdue. It exposes a stop that a wrong wall clock hides.
+	TickDelay func() time.Duration
 	// AccountName, if set, returns the name of an account that Accounts lacks, or "".
 	AccountName func(uint64) string
 	// ChosenName, if set, returns the name that an account gave itself, or "".

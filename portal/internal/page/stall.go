@@ -26,8 +26,8 @@ var stallNotices = map[monitor.ClockProblem]stallNotice{
 		Remedy: `Check "edgebft cluster status", the network and the validators' system clocks.`, Silent: true,
 	},
 	monitor.NotOrdered: {
-		Cause:  "The validators do not order this portal's transactions.",
-		Remedy: `Check "edgebft cluster status" and the validators' logs.`, Silent: true,
+		Cause:  "This portal cannot commit transactions.",
+		Remedy: `Check "edgebft cluster status", and the logs of this portal and of the validators.`, Silent: true,
 	},
 	monitor.PortalLags: {
 		Cause:  "This portal lags behind the validators, or its system clock is ahead. Deadlines keep running.",
@@ -44,6 +44,9 @@ func (s *server) currentStall() *stallNotice {
 	var now, period uint64
 	s.ledger.View(func(v *ledger.View) { now, period = v.Now(), v.Param(market.TickPeriod) })
 	behind := s.options.Now().Sub(s.displayTime(now).at)
+	if s.options.TickDelay != nil {
+		behind = max(behind, s.options.TickDelay())
+	}
 	if behind <= max(maxClockLag, 2*milliseconds(period)) {
 		return nil
 	}

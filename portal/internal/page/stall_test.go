@@ -29,7 +29,7 @@ func TestStalledClockIsShownWithItsCause(t *testing.T) {
 		{}:                                 "No portal collects",
 		{Unvouched: true}:                  "Too few validators answer",
 		{Collects: true, Unanswered: true}: "Too few validators answer",
-		{Collects: true, Pending: true}:    "The validators do not order",
+		{Collects: true, Pending: true}:    "This portal cannot commit",
 		{Collects: true, Unvouched: true}:  "This portal lags",
 		{TicksArrive: true}:                "This portal lags",
 	} {
@@ -42,4 +42,16 @@ func TestStalledClockIsShownWithItsCause(t *testing.T) {
 			require.NotContains(t, status, "node.yaml")
 		}
 	}
+}
+
+func TestStalledClockIsShownAlthoughTheWallClockIsBehind(t *testing.T) {
+	f := newFixture(t)
+	var err error
+	f.Handler, err = New(f.Ledger, Options{
+		Origin: func() time.Time { return origin }, Now: func() time.Time { return origin.Add(-time.Hour) },
+		ClockProblem: func() monitor.ClockProblem { return monitor.TooFewAnswers },
+		TickDelay:    func() time.Duration { return 3 * time.Minute },
+	})
+	require.NoError(t, err)
+	require.Contains(t, f.get(http.StatusOK, "/"), "Ledger time is 3 minutes behind.")
 }
