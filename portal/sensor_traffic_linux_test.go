@@ -83,7 +83,7 @@ func TestSensorTrafficMatchesTheSimulation(t *testing.T) {
 
 	op, err := w.wallet("alice").Tx(&market.ReadingAppend{})
 	require.NoError(t, err)
-	request, response := portalsim.RequestSize(false, [][]byte{op}), portalsim.ResponseSize(false, [][]byte{{0, 0}})
+	request, response := portalsim.RequestSize(true, [][]byte{op}), portalsim.ResponseSize(true, [][]byte{{0, 0}})
 	simulated := float64(netsim.WireBytes(netsim.TCP, 1500, 0, request) + netsim.WireBytes(netsim.TCP, 1500, 0, response))
 	packets := (after.packets - before.packets) / readings
 	const framing = 24 // the bytes of an Ethernet frame that the simulator counts, but Linux does not

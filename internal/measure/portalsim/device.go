@@ -204,8 +204,8 @@ func (h *httpClient) onResponse(m *gateway.Answer) {
 	h.schedulePost()
 }
 
-// watchPortal sends a status request to a silent portal, and fails over if that request gets no reply either. Like a
-// real client, this client keeps using a portal that is merely waiting for the replicas.
+// watchPortal sends a status request to a silent portal, and fails over if that request gets no reply either. It
+// keeps using a portal that is merely waiting for the replicas, whereas a real client tries another portal meanwhile.
 func (h *httpClient) watchPortal() {
 	if h.watchTimerSet = len(h.openPosts) > 0; !h.watchTimerSet {
 		return

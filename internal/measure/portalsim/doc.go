@@ -15,5 +15,7 @@
 //   - the CPU time of parsing HTTP and writing JSON, beyond the cost of a message of that size;
 //   - handshakes and parallel connections: the requests of a host share one connection;
 //   - rate limits, and the dry run with which a portal rejects a transaction before it is ordered;
+//   - the rule of one transaction per account at a time, in nonce order; the generator in package mix follows it;
+//   - a client's switch from a portal that responds, but confirms nothing;
 //   - the portal's disk: after a restart, the portal fetches the ledger again.
 package portalsim
