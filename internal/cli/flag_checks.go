@@ -5,16 +5,19 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/edgebft/edgebft/internal/format/hostlist"
+	"github.com/edgebft/edgebft/internal/system/netaddr"
 )
 
 // checkFlagMistakes detects common mistakes in flag values. It rejects an empty --cluster (usually an unset shell
 // variable), because that would select another mode. It also rejects a flag that has consumed the next flag as its
-// value. It warns if --genesis is empty, or if a host name is also the name of a file, which the user probably meant.
+// value. It warns if --genesis is empty, if a host name is also the name of a file, which the user probably meant, or
+// if a host has a privileged port.
 func checkFlagMistakes(flags *pflag.FlagSet, stderr io.Writer) (err error) {
 	flags.Visit(func(f *pflag.Flag) {
 		value := f.Value.String()
@@ -31,9 +34,23 @@ func checkFlagMistakes(flags *pflag.FlagSet, stderr io.Writer) (err error) {
 		if f.Name == "genesis" && value == "" {
 			fmt.Fprintln(stderr, "warning: --genesis is empty; without a genesis file, anyone can derive the account keys")
 		}
-		if _, ok := f.Value.(*hostsFlag); ok && hostlist.ShadowsFile(value) {
+		hosts, ok := f.Value.(*hostsFlag)
+		if !ok {
+			return
+		}
+		if hostlist.ShadowsFile(value) {
 			fmt.Fprintf(stderr, "warning: --%s %s names a host; to read the file, write ./%[2]s\n", f.Name, value)
+		}
+		if i := slices.IndexFunc(*hosts.list, hasPrivilegedPort); i >= 0 {
+			fmt.Fprintf(stderr, "warning: --%s %s names a port below 1024, which a deployed service cannot use; "+
+				"if the number is a process count, as in MPI, or the SSH port, remove it\n", f.Name, (*hosts.list)[i])
 		}
 	})
 	return err
+}
+
+// hasPrivilegedPort reports whether an entry of a host list is a node's address with a port below 1024.
+func hasPrivilegedPort(entry string) bool {
+	_, port, err := netaddr.ParseHost(entry, 1024)
+	return err == nil && port < 1024
 }

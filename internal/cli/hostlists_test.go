@@ -51,3 +51,14 @@ func TestHostListsRejectTypos(t *testing.T) {
 	require.ErrorContains(t, destinations.Set("pi@a:22"), "set Port")
 	require.ErrorContains(t, destinations.Set("pi@"), "USER@HOST")
 }
+
+func TestProcessCountsOfAnMPIHostFileCauseAWarning(t *testing.T) {
+	for args, warns := range map[string]bool{
+		"init --hosts pi1:4,pi2:4": true, "init --hosts pi1:7000,::1,pi3": false, "deploy --machines ssh://pi1:22": false,
+	} {
+		var stderr strings.Builder
+		require.NoError(t, checkFlagMistakes(parseLine(t, "edgebft cluster "+args).Flags(), &stderr))
+		require.Equal(t, warns, strings.Contains(stderr.String(), "pi1:4 names a port below 1024"), args)
+		require.Equal(t, warns, stderr.Len() > 0, args)
+	}
+}

@@ -17,7 +17,7 @@ import (
 const maxFileBytes = 4 << 20
 
 var (
-	groupSuffixPattern  = regexp.MustCompile(`^(..+):([A-Za-z_][\w-]*)$`)
+	groupSuffixPattern  = regexp.MustCompile(`^(..+):([^:\]\s/\\]+)$`)
 	explicitPathPattern = regexp.MustCompile(`^(@|(\.{0,2}|~|[A-Za-z]:)[/\\])`)
 	// likelyPathPattern matches a path separator, or a file extension that is not also a top-level domain.
 	likelyPathPattern = regexp.MustCompile(`(?i)[/\\]|\.(txt|ini|cfg|csv|json|ya?ml)$`)

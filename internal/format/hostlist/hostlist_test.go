@@ -70,23 +70,29 @@ func TestDestinationsExpandListsAndFiles(t *testing.T) {
 func TestErrorsNameLineAndCause(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for text, cause := range map[string]string{
-		"# none":                           "is empty",
-		"[boards]":                         "is empty",
-		"a\npi[4-1]":                       "line 2: [4-1] is not a valid ascending range",
-		"pi[1-4":                           "not a valid range",
-		"pi{1..4}":                         "not a valid range",
-		"pi[0-999999999]":                  "more than 65536",
-		"pi[1-999][1-999]":                 "more than 65536",
-		"192.0.2.1 a\n192.0.2.2 b":         "line 1: \"a\" follows",
-		"all:\n  hosts:":                   "line 1: YAML",
-		"a\x00\n\x00b":                     "save it as UTF-8",
-		"a\nb ansible_password=secret":     "line 2: ansible_password is not supported",
-		"a ansible_connection=local":       "local is not supported",
-		"a ansible_host={{ ip }}":          "without a template",
-		"a ansible_user=-v":                "not a valid ansible_user",
-		"a ansible_port=70000":             "1 to 65535",
-		"[g]\na b":                         "line 2: \"b\" is not a valid variable",
-		"[g]\nansible_user=pi":             "line 2: a variable without a host",
+		"# none":                          "is empty",
+		"[boards]":                        "is empty",
+		"a\npi[4-1]":                      "line 2: [4-1] is not a valid ascending range",
+		"pi[1-4":                          "not a valid range",
+		"pi{1..4}":                        "not a valid range",
+		"pi[0-999999999]":                 "more than 65536",
+		"pi[1-999][1-999]":                "more than 65536",
+		"192.0.2.1 a\n192.0.2.2 b":        "line 1: \"a\" follows",
+		"all:\n  hosts:":                  "line 1: YAML",
+		"a\x00\n\x00b":                    "save it as UTF-8",
+		"a\nb ansible_password=secret":    "line 2: ansible_password is not supported",
+		"a ansible_connection=local":      "local is not supported",
+		"a ansible_host={{ ip }}":         "without a template",
+		"a ansible_user=-v":               "not a valid ansible_user",
+		"a ansible_port=70000":            "1 to 65535",
+		"[g]\na b":                        "line 2: \"b\" is not a valid variable",
+		"[g]\nansible_user=pi":            "line 2: a variable without a host",
+		"a x=\"#1 ansible_host=b":         "line 1: a quotation mark is not closed",
+		`{"all": {"hosts": {"a": null}}}`: "ansible-inventory -i FILE --list",
+		`{"hosts": null}`:                 "ansible-inventory -i FILE --list",
+		`{"_meta": {}, "all": {"children": ["g"]}, "g": {"children": ["g"]}}`:                     "cycle",
+		`{"_meta": {}, "all": {"hosts": ["$(id)"]}}`:                                              "shell character",
+		`{"_meta": {"hostvars": {"a": {"ansible_password": "secret"}}}, "all": {"hosts": ["a"]}}`: `"a": ansible_password is not`,
 		"[g:var]":                          "section type",
 		"[g:children]\nh":                  "line 2: the group \"h\" is not defined",
 		"[g:children]\nh\n[h:children]\ng": "cycle",
@@ -110,4 +116,54 @@ func TestInventoryGroupWithoutPathNamesTheRemedy(t *testing.T) {
 	require.NoError(t, os.WriteFile("inventory", []byte("[boards]\npi1\n"), 0o600))
 	_, err := Destinations("inventory:boards")
 	require.ErrorContains(t, err, "write ./inventory:boards")
+}
+
+// The file testdata/site.json is the output of "ansible-inventory -i site.ini --list" in Ansible 2.14.
+func TestInventoriesAreReadAsAnsibleReadsThem(t *testing.T) {
+	for group, want := range map[string]string{
+		":8gb":       "pi@192.0.2.1 pi@192.0.2.2 pi@192.0.2.3",
+		":küche":     "ssh://root@192.0.2.4:2222 root@k0 root@k1",
+		":rack.1":    "pi@192.0.2.1 pi@192.0.2.2 pi@192.0.2.3",
+		":ungrouped": "solo@alone",
+	} {
+		for _, file := range []string{"testdata/site.ini", "testdata/site.json"} {
+			got, err := Destinations(file + group)
+			require.NoError(t, err, file+group)
+			require.Equal(t, strings.Fields(want), got, file+group)
+		}
+	}
+	for file, want := range map[string]string{
+		"testdata/site.ini":  "alone 192.0.2.1 192.0.2.2 192.0.2.3 192.0.2.4 k0 k1",
+		"testdata/site.json": "alone 192.0.2.4 k0 k1 192.0.2.1 192.0.2.2 192.0.2.3", // in the order of all's children
+	} {
+		got, err := Addresses(file)
+		require.NoError(t, err, file)
+		require.Equal(t, strings.Fields(want), got, file)
+	}
+}
+
+func TestAddressesIgnoreSSHVariables(t *testing.T) {
+	got, err := Addresses("a ansible_user={{ user }} ansible_port=ssh\nb ansible_connection=local ansible_host=192.0.2.2\n" +
+		"[all:vars]\nansible_ssh_private_key_file=~/.ssh/boards\nowner=Bob's # not a host line")
+	require.NoError(t, err)
+	require.Equal(t, []string{"a", "192.0.2.2"}, got)
+	_, err = Addresses("a\nlocalhost ansible_connection=local")
+	require.ErrorContains(t, err, "local is not supported")
+	_, err = Addresses("a ansible_host={{ ip }}")
+	require.ErrorContains(t, err, "without a template")
+}
+
+func TestPlainFilesSkipOnlyACSVHeader(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, c := range []struct{ file, text, want string }{
+		{"hosts.csv", "Hostname\npi1\npi2", "pi1 pi2"},
+		{"hosts.csv", "pi1\npi2", "pi1 pi2"},
+		{"hosts.txt", "node\npi2", "node pi2"},
+		{"hosts.txt", "[192.0.2.1]\n[2001:db8::1]\npi3", "[192.0.2.1] [2001:db8::1] pi3"},
+	} {
+		save(t, c.file, c.text)
+		got, err := Addresses(c.file)
+		require.NoError(t, err, c.text)
+		require.Equal(t, strings.Fields(c.want), got)
+	}
 }

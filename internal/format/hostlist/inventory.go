@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,16 +17,17 @@ import (
 const maxGroups = 256
 
 var (
-	sectionHeaderPattern = regexp.MustCompile(`^\[\s*([A-Za-z_][\w.-]*)(?::(\w+))?\s*\]\s*(;.*)?$`)
-	quotedWordPattern    = regexp.MustCompile(`("[^"]*"|'[^']*'|\{\{.*?\}\}|[^\s\pZ])+`)
+	sectionHeaderPattern = regexp.MustCompile(`^\[\s*([^:\]\s]+)(?::(\w+))?\s*\]\s*(;.*)?$`)
 	hostWithPortPattern  = regexp.MustCompile(`^((?:\[[^\]]*\]|[^:])+):(\d+)$`)
 )
 
+// isInventoryLine reports whether a line cannot be part of a plain list, in which [192.0.2.1] is an address.
 func isInventoryLine(l line) bool {
-	return l.number > 0 && sectionHeaderPattern.MatchString(l.text) || strings.Contains(l.text, "=")
+	isAddress := net.ParseIP(strings.Trim(l.text, "[]")) != nil
+	return l.number > 0 && sectionHeaderPattern.MatchString(l.text) && !isAddress || strings.Contains(l.text, "=")
 }
 
-// inventory is an Ansible inventory in INI format.
+// inventory is an Ansible inventory.
 type inventory struct {
 	groups     map[string]*group
 	hostVars   map[string]variables
@@ -38,12 +40,24 @@ type group struct {
 	vars     variables
 }
 
-// inventoryHosts returns each host of a group once, in the order of the file. The default group is "all".
+// newInventory returns an inventory with Ansible's two implicit groups.
+func newInventory() *inventory {
+	groups := map[string]*group{"all": {vars: variables{}}, "ungrouped": {vars: variables{}}}
+	return &inventory{groups: groups, hostVars: map[string]variables{}}
+}
+
+// inventoryHosts returns the selected hosts of an inventory in INI format.
 func inventoryHosts(lines []line, selected string) ([]host, error) {
-	v := inventory{groups: map[string]*group{"all": {vars: variables{}}}, hostVars: map[string]variables{}}
+	v := newInventory()
 	if err := v.read(lines); err != nil {
 		return nil, err
 	}
+	return v.selectHosts(selected)
+}
+
+// selectHosts returns each host of a group once, in the order of the file. The default group is "all".
+func (v *inventory) selectHosts(selected string) ([]host, error) {
+	v.collectUngrouped()
 	order, err := v.groupsByPrecedence()
 	if err != nil {
 		return nil, err
@@ -60,11 +74,22 @@ func inventoryHosts(lines []line, selected string) ([]host, error) {
 	}
 	hosts := v.members(selected)
 	for i, h := range hosts {
-		if err := v.hostVars[h.name].apply(&hosts[i]); err != nil {
-			return nil, err
-		}
+		hosts[i].vars = v.hostVars[h.name]
 	}
 	return hosts, nil
+}
+
+// collectUngrouped makes "ungrouped" the group of the hosts that are in no explicit group.
+func (v *inventory) collectUngrouped() {
+	grouped := map[string]bool{}
+	for name, g := range v.groups {
+		for _, h := range g.hosts {
+			grouped[h.name] = grouped[h.name] || name != "all" && name != "ungrouped"
+		}
+	}
+	all, ungrouped := v.groups["all"], v.groups["ungrouped"]
+	all.hosts = append(all.hosts, ungrouped.hosts...)
+	ungrouped.hosts = slices.DeleteFunc(slices.Clone(all.hosts), func(h host) bool { return grouped[h.name] })
 }
 
 func (v *inventory) read(lines []line) (err error) {
@@ -95,26 +120,30 @@ func (v *inventory) groupForSection(name, kind string) (*group, error) {
 	if v.groups[name] == nil {
 		v.groups[name] = &group{vars: variables{}}
 	}
-	if len(v.groups) > maxGroups {
+	if len(v.groups) > maxGroups+1 { // "ungrouped" does not count
 		return nil, fmt.Errorf("the inventory has more than %d groups; copy the hosts to a file of their own", maxGroups)
 	}
 	return v.groups[name], nil
 }
 
 func (v *inventory) addHosts(g *group, l line) error {
-	words, vars := quotedWordPattern.FindAllString(l.text, -1), variables{}
+	words, err := splitWords(l.text)
+	if err != nil {
+		return err
+	}
+	vars := variables{}
 	if strings.Contains(words[0], "=") {
 		return errors.New("a variable without a host belongs in a section such as [all:vars]")
 	}
 	if m := hostWithPortPattern.FindStringSubmatch(words[0]); m != nil {
-		words[0], vars["port"] = m[1], line{m[2], l.number}
+		words[0], vars["port"] = m[1], l.withText(m[2])
 	}
 	for _, word := range words[1:] {
 		if err := vars.set(word, l); err != nil {
 			return err
 		}
 	}
-	names, err := expandRanges(strings.Trim(words[0], `"'`), maxHosts-v.entryCount)
+	names, err := expandRanges(words[0], maxHosts-v.entryCount)
 	v.entryCount += len(names)
 	for _, name := range names {
 		own := maps.Clone(vars)

@@ -54,10 +54,13 @@ func expandRanges(entry string, limit int) ([]string, error) {
 	return names, nil
 }
 
-// rangeValues expands the text between brackets, in the notation of Slurm (01-04,7) or Ansible (01:09:2, a:d).
+// rangeValues expands the text between brackets, in the notation of Slurm (01-04,7) or Ansible (01:09:2, :3, a:d).
 func rangeValues(ranges string, limit int) (values []string, err error) {
 	for part := range strings.SplitSeq(ranges, ",") {
 		part = strings.TrimSpace(part)
+		if strings.HasPrefix(part, ":") {
+			part = "0" + part
+		}
 		first, last, step, format := 0, -1, 1, "%c"
 		if m := numberRangePattern.FindStringSubmatch(part); m != nil {
 			first, _ = strconv.Atoi(m[1]) // cannot fail: the pattern allows at most nine digits

@@ -12,7 +12,7 @@ import (
 
 // variables holds the connection variables of a host or group: the values of "host", "user", "port" and "connection".
 // The key "unsupported" holds the name of any other connection variable. An unsupported variable or an invalid value is
-// an error only if it applies to a selected host.
+// an error only if it applies to a selected host, and the caller needs that variable.
 type variables map[string]line
 
 var (
@@ -20,6 +20,7 @@ var (
 	// nonConnectionVariablePattern matches the variables of Ansible that do not affect the connection.
 	nonConnectionVariablePattern = regexp.MustCompile(`^ansible_(become|sudo|shell_|remote_tmp|.*(interpreter|pipelining)$)`)
 	literalPattern               = regexp.MustCompile(`^[^-\s{}][^\s{}]*$`)
+	sshConnectionPattern         = regexp.MustCompile(`^(ansible\.builtin\.)?(ssh|smart|paramiko(_ssh)?)$`)
 )
 
 func (v variables) set(assignment string, at line) error {
@@ -29,9 +30,9 @@ func (v variables) set(assignment string, at line) error {
 	case !ok:
 		return fmt.Errorf("%q is not a valid variable; write KEY=VALUE, and one host per line", key)
 	case m != nil:
-		v[m[1]] = line{strings.Trim(strings.TrimSpace(value), `"'`), at.number}
+		v[m[1]] = at.withText(strings.Trim(strings.TrimSpace(value), `"'`))
 	case strings.HasPrefix(key, "ansible_") && !nonConnectionVariablePattern.MatchString(key):
-		v["unsupported"] = line{key, at.number}
+		v["unsupported"] = at.withText(key)
 	}
 	return nil
 }
@@ -42,26 +43,44 @@ func (v variables) inherit(from variables) {
 	}
 }
 
-func (v variables) apply(h *host) error {
+// checkAddress checks the variables that determine a host's address. The name of a host that Ansible reaches by other
+// means than SSH, such as the controller itself, is not an address.
+func (v variables) checkAddress() error {
+	if _, ok := v["host"]; ok {
+		return v.checkLiteral("host")
+	}
+	return v.checkConnection()
+}
+
+// checkLogin checks the variables that affect an SSH login.
+func (v variables) checkLogin() error {
 	if l, ok := v["unsupported"]; ok {
 		return l.wrapError(fmt.Errorf("%s is not supported, only ansible_host, ansible_user and ansible_port; "+
 			"move keys and other SSH options to ~/.ssh/config", l.text))
 	}
-	if l, ok := v["connection"]; ok && l.text != "ssh" {
+	return cmp.Or(v.checkConnection(), v.checkLiteral("host"), v.checkLiteral("user"), v.checkPort())
+}
+
+func (v variables) checkConnection() error {
+	if l, ok := v["connection"]; ok && !sshConnectionPattern.MatchString(l.text) {
 		return l.wrapError(fmt.Errorf("ansible_connection=%s is not supported; select SSH hosts with @FILE:GROUP",
 			l.text))
 	}
-	for _, key := range []string{"host", "user"} {
-		if l, ok := v[key]; ok && !literalPattern.MatchString(l.text) {
-			return l.wrapError(fmt.Errorf("%q is not a valid ansible_%s; write one word without a template", l.text,
-				key))
-		}
+	return nil
+}
+
+func (v variables) checkLiteral(key string) error {
+	if l, ok := v[key]; ok && !literalPattern.MatchString(l.text) {
+		return l.wrapError(fmt.Errorf("%q is not a valid ansible_%s; write one word without a template", l.text, key))
 	}
+	return nil
+}
+
+func (v variables) checkPort() error {
 	if l, ok := v["port"]; ok {
 		if n, err := strconv.ParseUint(l.text, 10, 16); err != nil || n == 0 {
 			return l.wrapError(fmt.Errorf("the SSH port %q is not a number from 1 to 65535", l.text))
 		}
 	}
-	h.name, h.user, h.port = cmp.Or(v["host"].text, h.name), v["user"].text, v["port"].text
 	return nil
 }
