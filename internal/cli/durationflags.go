@@ -12,17 +12,12 @@ import (
 // extendDurationFlags makes the duration flags of a command and its subcommands accept every form that the program
 // prints, such as "30 days".
 func extendDurationFlags(cmd *cobra.Command) {
-	extend := func(f *pflag.Flag) {
+	visitAllFlags(cmd, func(f *pflag.Flag) {
 		if f.Value.Type() == "duration" {
 			f.Value = durationFlag{f.Value}
 			f.DefValue = f.Value.String()
 		}
-	}
-	cmd.Flags().VisitAll(extend)
-	cmd.PersistentFlags().VisitAll(extend)
-	for _, sub := range cmd.Commands() {
-		extendDurationFlags(sub)
-	}
+	})
 }
 
 type durationFlag struct{ pflag.Value }

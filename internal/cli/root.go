@@ -56,11 +56,21 @@ func rootCommand(c *common) *cobra.Command {
 		wrapArgErrors(sub)
 	}
 	extendDurationFlags(root)
+	makeIntegerFlagsDecimal(root)
 	c.registerCompletions(root)
 	if name := c.extensions.Program(); name != "" {
 		renameProgram(root, name)
 	}
 	return root
+}
+
+// visitAllFlags calls visit for the flags of a command and of all its subcommands.
+func visitAllFlags(cmd *cobra.Command, visit func(*pflag.Flag)) {
+	cmd.Flags().VisitAll(visit)
+	cmd.PersistentFlags().VisitAll(visit)
+	for _, sub := range cmd.Commands() {
+		visitAllFlags(sub, visit)
+	}
 }
 
 // addGroup adds commands that the help lists under one heading.
