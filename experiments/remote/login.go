@@ -31,10 +31,11 @@ func (s *sshClient) withLoginTimeout(ctx context.Context, f func(context.Context
 	if !s.loggedIn.Load() {
 		settings, _ := s.effectiveSSHConfig(ctx) // the login reports a faulty configuration
 		s.firstLoginTimeout.Store(int64(firstLoginTimeout(settings)))
+		s.viaProxy.Store(usesProxy(settings))
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, s.connectTimeout()+inspectTimeout, errNoAnswer)
 	defer cancel()
-	switch err := f(ctx); {
+	switch err := s.retryDroppedLogin(ctx, f); {
 	case err != nil && ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil && offlinePattern.MatchString(err.Error()) && strings.Contains(err.Error(), "timed out"):
@@ -106,6 +107,8 @@ func (c *preflightCheck) loginProblem(m *machine, err error) string {
 			m.Destination + "\" prints, and log in once"
 	case strings.Contains(text, "Host key verification failed"):
 		remedy = "Log in once to verify and accept the host key: ssh " + m.Destination
+	case m.wasDroppedByJumpHost(err):
+		remedy = "The jump host closed the connection; check its log, and MaxStartups in its sshd_config"
 	case offlinePattern.MatchString(text) && c.unreachableRemedy != nil:
 		remedy = c.unreachableRemedy(m)
 	case offlinePattern.MatchString(text):

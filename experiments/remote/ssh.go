@@ -33,6 +33,8 @@ type sshClient struct {
 	trafficMu sync.RWMutex
 	// loggedIn is set once a script has started.
 	loggedIn atomic.Bool
+	// viaProxy is set by withLoginTimeout if ssh reaches the machine through a jump host or another proxy.
+	viaProxy atomic.Bool
 	// firstLoginTimeout is the time.Duration that withLoginTimeout has chosen for the first login, or 0.
 	firstLoginTimeout atomic.Int64
 }
@@ -80,10 +82,16 @@ func (s *sshClient) scriptCommand(ctx context.Context, script string, args ...st
 func (s *sshClient) run(ctx context.Context, script string, in io.Reader, args ...string) (string, error) {
 	s.trafficMu.RLock()
 	defer s.trafficMu.RUnlock()
+	release, err := s.awaitLoginSlot(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer release()
 	var stderr bytes.Buffer
 	stdout := remotesh.Buffer{Started: &s.loggedIn}
 	cmd := s.scriptCommand(ctx, script, args...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = in, &stdout, &stderr, 5*time.Second
+	cmd.Stdin, cmd.Stderr, cmd.WaitDelay = in, &stderr, 5*time.Second
+	cmd.Stdout = io.MultiWriter(&stdout, notifyingWriter(release)) // every script begins by printing a marker
 	// After a cancellation, the shared connection keeps the pipes open, so Run returns only after WaitDelay.
 	done, kill := make(chan error, 2), cmd.Cancel
 	cmd.Cancel = func() error {
@@ -91,7 +99,7 @@ func (s *sshClient) run(ctx context.Context, script string, in io.Reader, args .
 		return kill()
 	}
 	go func() { done <- cmd.Run() }()
-	err := <-done
+	err = <-done
 	if ctx.Err() != nil {
 		return "", ctx.Err()
 	}
