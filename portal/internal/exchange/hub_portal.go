@@ -14,6 +14,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync/atomic"
 
 	"github.com/edgebft/edgebft/internal/federation/relay"
@@ -25,8 +26,9 @@ var errSiteNotRegistered = errors.New("the hub has not opened chain")
 
 // hubPortal is the HTTP client for one of the hub's portals. That portal is trusted only for availability.
 type hubPortal struct {
-	baseURL *url.URL
-	client  http.Client
+	baseURL   *url.URL
+	client    http.Client
+	transport *http.Transport
 	// confirmedHubChainID is the hub's chain ID, stored after each successful request to this portal. A successful
 	// request shows that the hub has registered this site. Even a lookup of another site shows this, because the lookup
 	// first asks the hub about this site.
@@ -37,18 +39,31 @@ type hubPortal struct {
 // connection. The next exchange thus gets a new connection, and neither waits for TCP retransmissions nor uses an
 // expired NAT mapping.
 func newHubPortal(base *url.URL, roots *x509.CertPool) *hubPortal {
-	return &hubPortal{baseURL: base, client: http.Client{
-		Timeout:       relay.Timeout,
+	transport := &http.Transport{
+		Proxy:               http.ProxyFromEnvironment,
+		DialContext:         (&net.Dialer{Timeout: relay.Timeout}).DialContext,
+		TLSClientConfig:     &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
+		TLSHandshakeTimeout: relay.Timeout, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10,
+	}
+	return &hubPortal{baseURL: base, transport: transport, client: http.Client{
+		Timeout: relay.Timeout, Transport: transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Transport: &http.Transport{
-			DialContext:         (&net.Dialer{Timeout: relay.Timeout}).DialContext,
-			TLSClientConfig:     &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
-			TLSHandshakeTimeout: relay.Timeout, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10,
-		},
 	}}
 }
 
+// call sends a request to the portal. If the request fails on its way through a proxy, the error names the proxy.
 func (h *hubPortal) call(ctx context.Context, r *relay.Request) (*relay.Response, error) {
+	response, err := h.post(ctx, r)
+	if err == nil || errors.Is(err, errSiteNotRegistered) {
+		return response, err
+	}
+	if proxy, _ := h.transport.Proxy(&http.Request{URL: h.baseURL}); proxy != nil { // err reports an invalid proxy
+		err = fmt.Errorf("through the proxy %s: %w", proxy.Host, err)
+	}
+	return nil, err
+}
+
+func (h *hubPortal) post(ctx context.Context, r *relay.Request) (*relay.Response, error) {
 	target := h.baseURL.JoinPath(fedapi.ExchangePath).String()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(r.Encode()))
 	if err != nil {
@@ -70,8 +85,13 @@ func (h *hubPortal) call(ctx context.Context, r *relay.Request) (*relay.Response
 		return nil, err
 	}
 	if response.StatusCode == http.StatusOK {
+		decoded, ok := decodeHubResponse(response.Header.Get("Content-Type"), body)
+		if !ok {
+			return nil, fmt.Errorf("%s returned %.60q, which is not the response of a hub; "+
+				"check --hub, and whether a login page or proxy intercepts the connection", h.baseURL, body)
+		}
 		h.confirmedHubChainID.Store(r.Chain)
-		return relay.DecodeResponse(body)
+		return decoded, nil
 	}
 	problem := struct {
 		Code   market.Code
@@ -81,4 +101,15 @@ func (h *hubPortal) call(ctx context.Context, r *relay.Request) (*relay.Response
 		return nil, fmt.Errorf("%w %d", errSiteNotRegistered, r.Peer)
 	}
 	return nil, fmt.Errorf("%s returned status %d: %.300q", h.baseURL, response.StatusCode, problem.Detail)
+}
+
+// decodeHubResponse decodes the body of a successful exchange. It returns false if another server has sent the body.
+// The message has no magic number, and some servers label any text as binary. Therefore the function also requires that
+// the message's Boolean fields are encoded as 0 or 1, which excludes text.
+func decodeHubResponse(contentType string, body []byte) (*relay.Response, bool) {
+	response, err := relay.DecodeResponse(body)
+	if err != nil || contentType != "" && !strings.HasPrefix(contentType, "application/octet-stream") {
+		return nil, false
+	}
+	return response, bytes.HasPrefix(body, (&relay.Response{Report: response.Report}).Encode())
 }
