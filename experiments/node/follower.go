@@ -259,7 +259,10 @@ func (f *follower) buildRelay(ctx context.Context, open *closers) error {
 	if err != nil {
 		return err
 	}
-	f.node.chooseListenAddresses(ctx, c, c.Followers(c.Record()).Relay(slot).Address, thisMachine(), f.logger)
+	address := c.Followers(c.Record()).Relay(slot).Address
+	if err := f.node.chooseListenAddresses(ctx, c, address, thisMachine(), f.logger); err != nil {
+		return err
+	}
 	listener, err := f.node.openListener(ctx, f.logger)
 	if err != nil {
 		return err

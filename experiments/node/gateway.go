@@ -123,7 +123,9 @@ func serveGateway(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: logger, Observer: r.observe}
 	c.Judge(&cfg, n.config)
 	index, _ := gateway.Locate(r.id)
-	n.chooseListenAddresses(ctx, c, c.Gateways[index].Address, thisMachine(), logger)
+	if err := n.chooseListenAddresses(ctx, c, c.Gateways[index].Address, thisMachine(), logger); err != nil {
+		return classifyError(err)
+	}
 	if cfg.Listener, err = n.openListener(ctx, logger); err != nil {
 		return classifyError(err)
 	} else if cfg.Listener != nil {

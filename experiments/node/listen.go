@@ -5,6 +5,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -33,7 +34,7 @@ func (n *localNode) openListener(ctx context.Context, logger *slog.Logger) (net.
 	return ln, nil
 }
 
-// lookupTimeout bounds all name lookups of chooseListenAddresses.
+// lookupTimeout bounds the lookups of the peers' names in chooseListenAddresses.
 const lookupTimeout = 5 * time.Second
 
 // machineNetwork abstracts this machine's name resolution and local addresses.
@@ -62,15 +63,20 @@ func (v machineNetwork) resolve(ctx context.Context, address string) (list []net
 
 // chooseListenAddresses makes the node listen on all interfaces if binding to its advertised address would make it
 // unreachable, for example behind NAT. Explicit listen addresses are not changed, nor is a metrics address whose host
-// differs from the advertised host.
+// differs from the advertised host. If the node's own name does not resolve, the function returns an error, so that the
+// daemon repeats the choice; a listener that was opened meanwhile could bind to the address of only one link.
 func (n *localNode) chooseListenAddresses(
 	ctx context.Context, c *Cluster, address string, v machineNetwork, logger *slog.Logger,
-) {
+) error {
 	host, port, _ := net.SplitHostPort(address)
 	metricsHost, metricsPort, _ := net.SplitHostPort(n.Metrics)
 	withMetrics := metricsHost == host && n.MetricsListen == ""
-	if host == "localhost" || n.Listen != "" && !withMetrics {
-		return
+	if host == "" || host == "localhost" || n.Listen != "" && !withMetrics {
+		return nil
+	}
+	own, err := v.resolve(ctx, address) // like a listener, it waits as long as the resolver does
+	if err != nil {
+		return fmt.Errorf("cannot resolve the node's own address %s: %w", address, err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
@@ -80,12 +86,10 @@ func (n *localNode) chooseListenAddresses(
 		return !slices.ContainsFunc(peer, netip.Addr.IsLoopback)
 	}
 	reason, level := "", slog.LevelInfo
-	switch own, err := v.resolve(ctx, address); {
-	case err != nil:
-		return // opening the listener will report the error
+	switch {
 	case slices.ContainsFunc(own, netip.Addr.IsLoopback): // Debian maps a machine's own name to 127.0.1.1
 		if net.ParseIP(host) != nil || !slices.ContainsFunc(c.Present(), remote) {
-			return
+			return nil
 		}
 		reason = "the node's host name resolves to a loopback address"
 	case !slices.ContainsFunc(preferIPv4(own), v.hasAddress):
@@ -108,12 +112,13 @@ func (n *localNode) chooseListenAddresses(
 			n.metricsListenerScope = &metricsScope{advertisedAddresses: preferIPv4(own), allowAnyPrivate: true}
 		}
 	default:
-		return
+		return nil
 	}
 	if n.Listen = cmp.Or(n.Listen, ":"+port); withMetrics {
 		n.MetricsListen = ":" + metricsPort
 	}
 	logger.Log(ctx, level, reason, "host", host, "listen", n.Listen, "metrics_listen", n.MetricsListen)
+	return nil
 }
 
 // preferIPv4 returns only the IPv4 addresses if the list has any, and otherwise the whole list. net.Listen has the same

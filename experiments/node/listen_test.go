@@ -40,11 +40,16 @@ func TestChooseListen(t *testing.T) {
 		view := machineNetwork{
 			hasAddress: netip.MustParsePrefix("192.0.2.1/32").Contains, isMDNSName: func(string) bool { return c.name == "mDNS" },
 		}
-		view.lookup = func(_ context.Context, _, host string) ([]netip.Addr, error) {
+		ownResolved := false
+		view.lookup = func(ctx context.Context, _, host string) ([]netip.Addr, error) {
+			_, limited := ctx.Deadline()
+			require.Equal(t, host == "pi1" && !ownResolved, !limited, "only the own name waits for a second name server")
+			ownResolved = true
 			address, err := netip.ParseAddr(map[string]string{"pi1": c.own, "pi2": c.peer}[host])
 			return []netip.Addr{address}, err
 		}
-		n.chooseListenAddresses(t.Context(), files, "pi1:7000", view, slog.New(slog.DiscardHandler))
+		err := n.chooseListenAddresses(t.Context(), files, "pi1:7000", view, slog.New(slog.DiscardHandler))
+		require.Equal(t, c.own == "", err != nil, "%s: %v", c.name, err)
 		require.Equal(t, c.name == "NAT" || c.name == "mDNS", n.metricsListenerScope != nil, c.name)
 		require.Equal(t, c.own == "198.51.100.1" && c.listen == "", n.natAddress == "pi1:7000", c.name)
 		require.Equal(t, c.want, [2]string{n.Listen, n.MetricsListen}, c.name)

@@ -185,7 +185,9 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 			m.replayTarget.Store(index)
 		}
 	}
-	n.chooseListenAddresses(ctx, c, c.Replicas[id].Address, thisMachine(), logger)
+	if err := n.chooseListenAddresses(ctx, c, c.Replicas[id].Address, thisMachine(), logger); err != nil {
+		return classifyError(err)
+	}
 	if cfg.Listener, err = n.openListener(ctx, logger); err != nil {
 		return classifyError(err)
 	}

@@ -52,7 +52,9 @@ func servePortal(
 	listen := func(host *nettcp.Host, api http.Handler, query func([]byte) []byte) (net.Listener, error) {
 		index, _ := gateway.Locate(r.id)
 		address := c.Gateways[index].Address
-		n.chooseListenAddresses(ctx, c, address, thisMachine(), logger)
+		if err := n.chooseListenAddresses(ctx, c, address, thisMachine(), logger); err != nil {
+			return nil, classifyError(err)
+		}
 		ln, err := netaddr.Listen(ctx, net.ListenConfig{}, cmp.Or(n.Listen, address), logger)
 		if err != nil {
 			return nil, err

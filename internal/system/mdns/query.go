@@ -31,9 +31,9 @@ func queryAllInterfaces(name dnsmessage.Name) []netip.Addr {
 	return queryFrom(sourceAddresses(), netip.MustParseAddrPort("224.0.0.251:5353"), name)
 }
 
-// sourceAddresses returns the IPv4 addresses of the interfaces that support multicast. Linux sends a multicast packet
-// through the interface of its source address, even without a route.
-func sourceAddresses() (list []net.IP) {
+// sourceAddresses returns the IPv4 addresses and subnets of the interfaces that support multicast. Linux sends a
+// multicast packet through the interface of its source address, even without a route.
+func sourceAddresses() (list []*net.IPNet) {
 	const wanted, unwanted = net.FlagUp | net.FlagMulticast, net.FlagLoopback | net.FlagPointToPoint
 	interfaces, _ := net.Interfaces() // on error, the lookup uses only unicast DNS
 	for _, link := range interfaces {
@@ -43,26 +43,26 @@ func sourceAddresses() (list []net.IP) {
 		addresses, _ := link.Addrs() // the interface may have just been removed
 		for _, a := range addresses {
 			if subnet, ok := a.(*net.IPNet); ok && subnet.IP.To4() != nil {
-				list = append(list, subnet.IP)
+				list = append(list, subnet)
 			}
 		}
 	}
 	return list
 }
 
-func queryFrom(sources []net.IP, group netip.AddrPort, name dnsmessage.Name) []netip.Addr {
+func queryFrom(sources []*net.IPNet, group netip.AddrPort, name dnsmessage.Name) []netip.Addr {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	found := make([][]netip.Addr, len(sources))
 	var queries sync.WaitGroup
 	for i, source := range sources {
 		queries.Go(func() {
-			socket, err := net.ListenUDP("udp4", &net.UDPAddr{IP: source})
+			socket, err := net.ListenUDP("udp4", &net.UDPAddr{IP: source.IP})
 			if err != nil {
 				return
 			}
 			context.AfterFunc(ctx, func() { _ = socket.Close() })
-			if found[i] = querySocket(socket, group, name); found[i] != nil {
+			if found[i] = querySocket(socket, source, group, name); found[i] != nil {
 				time.AfterFunc(extraAnswerWait, cancel)
 			}
 		})
@@ -72,8 +72,9 @@ func queryFrom(sources []net.IP, group netip.AddrPort, name dnsmessage.Name) []n
 	return all[:min(len(all), maxAddresses)]
 }
 
-// querySocket returns the addresses in the first response, or nil.
-func querySocket(socket *net.UDPConn, group netip.AddrPort, name dnsmessage.Name) []netip.Addr {
+// querySocket returns the addresses in the first response, or nil. It ignores responses that were routed from outside
+// the socket's subnet (RFC 6762, section 11).
+func querySocket(socket *net.UDPConn, subnet *net.IPNet, group netip.AddrPort, name dnsmessage.Name) []netip.Addr {
 	query := dnsmessage.Message{
 		Header:    dnsmessage.Header{ID: uint16(rand.Uint32())},
 		Questions: []dnsmessage.Question{{Name: name, Type: dnsmessage.TypeA, Class: dnsmessage.ClassINET}},
@@ -93,7 +94,8 @@ func querySocket(socket *net.UDPConn, group netip.AddrPort, name dnsmessage.Name
 			if err != nil {
 				break
 			}
-			if addresses := addressesIn(response[:n], &query); addresses != nil && from.Port() == group.Port() {
+			onLink := subnet.Contains(from.Addr().AsSlice()) || from.Addr().IsLinkLocalUnicast()
+			if addresses := addressesIn(response[:n], &query); addresses != nil && onLink && from.Port() == group.Port() {
 				return addresses
 			}
 		}

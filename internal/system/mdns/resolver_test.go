@@ -87,8 +87,20 @@ func TestCacheExpires(t *testing.T) {
 }
 
 func TestQueryRepeatsAndFiltersAddresses(t *testing.T) {
+	t.Parallel()
 	responder := serve(t, 1, []netip.Addr{netip.IPv4Unspecified(), netip.MustParseAddr("127.0.0.1"), multicastAnswer[0]})
-	require.Equal(t, multicastAnswer, queryFrom([]net.IP{loopback}, netip.MustParseAddrPort(responder), boardName))
+	source := &net.IPNet{IP: loopback, Mask: net.CIDRMask(8, 32)}
+	require.Equal(t, multicastAnswer, queryFrom([]*net.IPNet{source}, netip.MustParseAddrPort(responder), boardName))
+}
+
+func TestResponsesFromOtherLinksAreIgnored(t *testing.T) {
+	t.Parallel()
+	responder := netip.MustParseAddrPort(serve(t, 0, multicastAnswer))
+	socket, err := net.ListenUDP("udp4", &net.UDPAddr{IP: loopback})
+	require.NoError(t, err)
+	defer socket.Close()
+	subnet := &net.IPNet{IP: net.IPv4(192, 0, 2, 9), Mask: net.CIDRMask(24, 32)}
+	require.Nil(t, querySocket(socket, subnet, responder, boardName))
 }
 
 func TestResponsesToOtherQueriesAreIgnored(t *testing.T) {
