@@ -17,9 +17,11 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // Restored holds the data that a restored cluster inherits from the old cluster.
@@ -101,7 +103,7 @@ func loadBackup(path string, o *RestoreOptions, catalog *scenario.Catalog, w io.
 	}
 	b = &Backup{
 		File: path, Cluster: c.ID, Anchor: c.Anchor(), Height: signed.Applied, Epoch: uint64(len(links)), Taken: r.Taken, Bytes: r.Size, FileBytes: info.Size(), Signers: len(signed.Signers),
-		Tentative: signed.Root.IsZero(), Portals: countPortalArchives(&r.Head),
+		Tentative: signed.Root.IsZero(), Portals: countPortalArchives(&r.Head), Peers: activePeers(x),
 	}
 	if onLoaded != nil {
 		last := c.Founding()
@@ -111,6 +113,21 @@ func loadBackup(path string, o *RestoreOptions, catalog *scenario.Catalog, w io.
 		err = onLoaded(b, c, last, x)
 	}
 	return b, &signed, err
+}
+
+// activePeers returns the chain ids of the ledgers with which a marketplace exchanges payments.
+func activePeers(x *smr.Executor) (chains []uint32) {
+	ledger, ok := wrapper.Innermost(x.Application()).(*market.State)
+	if !ok {
+		return nil
+	}
+	view := ledger.Federation()
+	for _, pair := range view.Peers() {
+		if pair.Local == view.Chain() && !view.Peer(pair).Frozen {
+			chains = append(chains, pair.Remote)
+		}
+	}
+	return chains
 }
 
 // RestoreOptions specify where the new cluster runs. Its other settings come from the old cluster.

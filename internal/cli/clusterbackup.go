@@ -60,7 +60,8 @@ func clusterRestoreCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore FILE DIR", Short: "create a new cluster from a backup", Args: cobra.ExactArgs(2),
 		Long: `Creates a cluster whose ledger continues from the state in a backup. The cluster gets a new id, keys and
-certificates, and a marketplace gets a new chain id, so signatures made for the old cluster cannot be replayed.`,
+certificates, and a marketplace gets a new chain id, so signatures made for the old cluster cannot be replayed.
+A ledger that belongs to a federation therefore freezes its hub or its sites, and must be reconnected.`,
 		Example: "  edgebft cluster restore edge-2027-01-31.backup edge2 --hosts 192.168.1.21,192.168.1.22,192.168.1.23,192.168.1.24",
 		RunE: func(_ *cobra.Command, args []string) error {
 			o.File, o.Dir = args[0], args[1]

@@ -114,7 +114,8 @@ func TestRestoredLedgersJoinAgain(t *testing.T) {
 		restored.run(exit.OK, "cluster backup c backup")
 		restored.kill()
 		require.NoError(t, os.Rename(filepath.Join(restored.dir, "c"), filepath.Join(restored.dir, "lost")))
-		restored.run(exit.OK, "cluster restore backup c --cluster lost --keys keys")
+		require.Contains(t, restored.run(exit.OK, "cluster restore backup c --cluster lost --keys keys"),
+			fmt.Sprintf("freezes its peers (chains %d)", other.chain))
 		restored.restart()
 		require.NotEqual(t, formerChain, restored.chain)
 		require.Contains(t, restored.run(exit.OK, "portal federation status --portal %s", restored.portal.URL()),
