@@ -4,6 +4,8 @@ package choose
 
 import (
 	"math"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -182,6 +184,15 @@ func TestErrorsNameTheKey(t *testing.T) {
 	}
 	_, err := Load("fram")
 	require.ErrorContains(t, err, "farm")
+}
+
+func TestEmptyDescriptionIsRejected(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "site.yaml")
+	for _, text := range []string{"", "# to do\n", "---\n"} {
+		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
+		_, err := Load(file)
+		require.ErrorContains(t, err, "the file is empty", text)
+	}
 }
 
 func TestSharedChannelAddsEdgeCandidates(t *testing.T) {

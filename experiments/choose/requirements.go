@@ -85,6 +85,9 @@ func Load(file string, set ...string) (*Need, error) {
 		return nil, fmt.Errorf("%q is neither a file nor a built-in example%s", file, strict.Suggest(file, Examples()))
 	case file != "":
 		doc, err = strict.Read(file)
+		if err == nil && doc.Root.Line == 0 {
+			err = doc.Errorf("", "the file is empty; describe the cluster (edgebft schema choose), or omit the file")
+		}
 	}
 	if err != nil {
 		return nil, err

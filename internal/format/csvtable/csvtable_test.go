@@ -99,6 +99,9 @@ func TestCommonDialectsGiveTheSameRows(t *testing.T) {
 	rows, err := read("t_ms;key\n1.234;7\n5;1.234.567\n")
 	require.NoError(t, err, "1.234.567 shows that the point in 1.234 separates thousands")
 	require.Equal(t, []string{"1234000 - - 7", "5000 - - 1234567"}, rows)
+	rows, err = read("t_ms;key\n0.800;7\n1.200;7\n")
+	require.NoError(t, err, "0.800 shows that the point in 1.200 is a decimal mark")
+	require.Equal(t, []string{"800 - - 7", "1200 - - 7"}, rows)
 	rows, err = read("t_ms,class,key\n5\n6,get\n")
 	require.NoError(t, err, "spreadsheets leave empty cells at the end out")
 	require.Equal(t, []string{"5000 - - -", "6000 - get -"}, rows)
@@ -123,6 +126,7 @@ func TestErrorsNamePositionAndCause(t *testing.T) {
 		"t_ms,client\n1,2000000000\n":     "allowed is 0 to 1000000000",
 		"t_ms;key\n1;1,234\n":             `t.csv:2: key (column 2) is "1,234", which may be 1.2340 or 1234; write one of the two`,
 		"t_ms;key\n5;1.000\n":             `key (column 2) is "1.000", which may be`,
+		"t_ms;key\n800;1\n1.200;1\n":      `t.csv:3: t_ms (column 1) is "1.200", which may be 1.2000 or 1200`,
 		"t_ms\n1,2\n":                     `t.csv:2: "2" is in column 2, which has no name in the header`,
 		",t_ms\nmon,2\n":                  `t.csv:2: "mon" is in the first column, which has no name and does not hold row numbers`,
 		"t_ms\n12:30\n":                   `t_ms (column 1) is "12:30"; a number is needed`,

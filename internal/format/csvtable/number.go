@@ -113,7 +113,9 @@ func (r *Reader) normalizeNumber(cell string, whole bool) (string, bool) {
 		switch {
 		case r.decimalMark != 0:
 			mark = r.decimalMark // the other mark separates thousands
-		case mark == ',' || whole: // ambiguous; only a point in a fractional column is assumed to be a decimal mark
+		case mark == ',' || whole || r.start.separator == ';':
+			// The cell is ambiguous. A point in a fractional column is assumed to be a decimal mark, except between
+			// semicolons, which spreadsheets use in the locales where a point separates thousands.
 			return "", false
 		}
 	}
