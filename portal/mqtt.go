@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/portal/internal/api"
 	"github.com/edgebft/edgebft/portal/internal/broker"
@@ -66,7 +67,7 @@ func (p *process) startBroker(ctx context.Context) (*api.Broker, *api.Live, erro
 	}
 	protocol, tlsConfig := "mqtt", (*tls.Config)(nil)
 	if p.Certificate != "" {
-		pair, err := tls.LoadX509KeyPair(p.Certificate, p.Key)
+		pair, err := httpserver.LoadKeyPair(p.Certificate, p.Key)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -107,6 +108,6 @@ func (p *process) certificateCovers(name string) bool {
 	if p.Certificate == "" || name == "" {
 		return false
 	}
-	pair, err := tls.LoadX509KeyPair(p.Certificate, p.Key)
+	pair, err := httpserver.LoadKeyPair(p.Certificate, p.Key)
 	return err == nil && pair.Leaf.VerifyHostname(name) == nil
 }

@@ -6,11 +6,11 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"net/http"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/portal/internal/page"
 	"github.com/edgebft/edgebft/portal/internal/thing"
@@ -64,7 +64,7 @@ func (p *process) protocolNameIfUncertified() string {
 
 // readHTTPSCertificate returns the first certificate of a PEM file, or nil. The server reports an unusable file.
 func readHTTPSCertificate(path string) *x509.Certificate {
-	data, _ := os.ReadFile(path)
+	data, _ := bounded.ReadFile(path, bounded.Small)
 	block, _ := pem.Decode(data)
 	if block == nil {
 		return nil

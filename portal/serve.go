@@ -270,7 +270,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	go func() {
 		err := error(nil)
 		if p.Certificate != "" {
-			err = p.server.ServeTLS(ln, p.Certificate, p.Key)
+			err = httpserver.ServeTLS(p.server, ln, p.Certificate, p.Key)
 		} else {
 			err = p.server.Serve(ln)
 		}

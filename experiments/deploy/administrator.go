@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/nettcp/wal"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -31,7 +31,7 @@ func OperatorName(i int) string { return fmt.Sprintf("operator-%d", i) }
 
 // ReadSecret reads an administrator's private key.
 func ReadSecret(path string) (secret node.Key, err error) {
-	text, err := os.ReadFile(path)
+	text, err := bounded.ReadFile(path, bounded.Small)
 	if err != nil {
 		return secret, exit.Wrap(exit.Usage, err)
 	}
@@ -122,7 +122,7 @@ func (c *Cluster) Appoint(now time.Time) error {
 		return err
 	}
 	path := c.Path(node.ClusterFile)
-	old, err := os.ReadFile(path)
+	old, err := bounded.ReadFile(path, bounded.Small)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/internal/system/hidden"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -89,7 +90,7 @@ func Evidence(w IO, paths []string, group string) error {
 
 func checkEvidenceFile(file string, j *evidence.Judge) (evidenceResult, error) {
 	c := evidenceResult{File: file}
-	data, err := os.ReadFile(file)
+	data, err := bounded.ReadFile(file, bounded.Large)
 	if err != nil {
 		return c, exit.Wrap(exit.Usage, err)
 	}

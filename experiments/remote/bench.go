@@ -23,6 +23,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 )
 
 //go:embed script/unpack.sh
@@ -166,7 +167,7 @@ func (b *Bench) ensureSession(ctx context.Context, m *machine) error {
 }
 
 func compress(file string) ([]byte, error) {
-	data, err := os.ReadFile(file)
+	data, err := bounded.ReadFile(file, bounded.Large)
 	if err != nil {
 		return nil, err
 	}

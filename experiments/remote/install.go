@@ -23,6 +23,7 @@ import (
 	"github.com/edgebft/edgebft/deploy/systemd"
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 )
 
 var (
@@ -123,7 +124,7 @@ func loadFiles(list []file) ([]file, error) {
 		case f.isLarge:
 			err = f.hashLarge()
 		case f.sourcePath != "":
-			f.data, err = os.ReadFile(f.sourcePath)
+			f.data, err = bounded.ReadFile(f.sourcePath, bounded.Large)
 		}
 		if err != nil {
 			return nil, err

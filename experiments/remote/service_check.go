@@ -4,7 +4,6 @@ package remote
 
 import (
 	"context"
-	"crypto/tls"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
 )
 
 //go:embed script/readable.sh
@@ -121,7 +121,7 @@ func (s *service) problems(ctx context.Context, m *machine, dir string, o *Optio
 		}
 	}
 	if certificate, key := local["--tls-certificate"], local["--tls-key"]; certificate != "" && key != "" {
-		if _, err := tls.LoadX509KeyPair(certificate, key); err != nil {
+		if _, err := httpserver.LoadKeyPair(certificate, key); err != nil {
 			list = append(list, fmt.Sprintf("%v; replace %s and %s with a matching pair", err, certificate, key))
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/format/csvtable"
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 )
 
 // isFileName reports whether the value of a scenario key names a file rather than an embedded topology or profile.
@@ -66,15 +67,11 @@ func (s *Scenario) readFile(c *Catalog, key, name string, parse func(string, []b
 			path = relative
 		}
 	}
-	info, err := os.Stat(path)
 	maxSize := int64(strict.MaxFile)
 	if key == "workload.trace" || table {
-		maxSize = maxTraceBytes
+		maxSize = bounded.Table
 	}
-	if err == nil && info.Size() > maxSize {
-		return nil, s.doc.Errorf(key, "%s is larger than %d bytes", path, maxSize)
-	}
-	data, err := os.ReadFile(path)
+	data, err := bounded.ReadFile(path, maxSize)
 	if err != nil {
 		var p *os.PathError
 		if errors.As(err, &p) {
@@ -94,9 +91,6 @@ func (s *Scenario) readFile(c *Catalog, key, name string, parse func(string, []b
 	}
 	return NewFile(recorded, path, data), nil
 }
-
-// maxTraceBytes limits the file size of a recorded load or a latency table.
-const maxTraceBytes = 1 << 30
 
 func exists(path string) bool {
 	_, err := os.Stat(path)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 )
 
 // ManifestSchema is the version of manifest.json.
@@ -115,7 +116,7 @@ func decodeManifest(data []byte) (*Manifest, error) {
 
 // ReadManifest reads a manifest from any path. The rest of its cell need not exist.
 func ReadManifest(path string) (*Manifest, error) {
-	data, err := os.ReadFile(path)
+	data, err := bounded.ReadFile(path, bounded.Large)
 	if err != nil {
 		return nil, err
 	}

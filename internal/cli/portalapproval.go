@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -67,7 +68,7 @@ func (a *approval) logIn(ctx context.Context, url, key string) error {
 // submit adds the administrator's signature and sends the transaction. The parameter "done" is the message to print on
 // success. If more signatures are needed, submit saves the partly signed transaction in a.pendingTxFile.
 func (a *approval) submit(ctx context.Context, change market.Payload, out jsonFields, done string) error {
-	signed, err := os.ReadFile(a.pendingTxFile)
+	signed, err := bounded.ReadFile(a.pendingTxFile, bounded.Small)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

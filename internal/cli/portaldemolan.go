@@ -7,7 +7,6 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/sha256"
-	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -20,6 +19,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/system/httpserver"
 )
 
 // demoLAN is the TLS identity of a demo that other machines can reach.
@@ -76,7 +77,7 @@ func (l *demoLAN) ensureCertificate(dir string, now time.Time) error {
 		return err
 	}
 	l.certFile, l.keyFile = filepath.Join(dir, "lan.crt"), filepath.Join(dir, "lan.key")
-	pair, err := tls.LoadX509KeyPair(l.certFile, l.keyFile)
+	pair, err := httpserver.LoadKeyPair(l.certFile, l.keyFile)
 	if err != nil {
 		return l.issueCertificate(now)
 	}

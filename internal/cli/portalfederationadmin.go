@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/service/fedapi"
 	"github.com/edgebft/edgebft/internal/service/fedclient"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -112,7 +112,7 @@ func loadSiteIdentity(ctx context.Context, source string) (*fedapi.LedgerIdentit
 	if strings.Contains(source, "://") {
 		return fedclient.Identity(ctx, client.New(source))
 	}
-	data, err := os.ReadFile(source)
+	data, err := bounded.ReadFile(source, bounded.Large)
 	if err == nil { // Windows PowerShell redirects output as UTF-16
 		data, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), data)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/internal/service/software"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/portal"
 	"github.com/edgebft/edgebft/portal/client"
 )
@@ -72,7 +73,7 @@ func checkImageName(file string) error {
 	case !info.Mode().IsRegular():
 		return usageError{fmt.Errorf("%s is not a regular file: name the image's file", file)}
 	case info.Size() <= maxKeyFileBytes:
-		text, _ := os.ReadFile(file) // not readSeed, which would miss a key file that other users can read
+		text, _ := bounded.ReadFile(file, maxKeyFileBytes) // not readSeed, which would miss a key file that other users can read
 		if new(strict.Key).ParseScalar(strings.TrimSpace(string(text))) == nil {
 			return usageError{fmt.Errorf("%s is a private key: name the image's file", file)}
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/portal"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -86,7 +87,7 @@ func resolvePublicKey(text string) (market.Key, error) {
 }
 
 func readCertificate(file string) (*portal.DeviceCertificate, error) {
-	text, err := os.ReadFile(file)
+	text, err := bounded.ReadFile(file, bounded.Small)
 	if err != nil {
 		return nil, err
 	}

@@ -27,6 +27,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/internal/system/gcpacer"
 	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/portal"
@@ -102,7 +103,7 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if o.Mosquitto != nil {
-			secret, err := os.ReadFile(*password)
+			secret, err := bounded.ReadFile(*password, bounded.Small)
 			if err != nil {
 				return usageError{fmt.Errorf("--mosquitto-password: %w", err)}
 			}

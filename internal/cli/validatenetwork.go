@@ -14,6 +14,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/internal/measure/netref"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 )
 
 // validateNetwork runs edgebft validate --network. file is the value of --reference.
@@ -58,7 +59,7 @@ func loadReferenceRows(builtin bool, file string) ([]netref.Row, error) {
 	if builtin {
 		return netref.Builtin()
 	}
-	data, err := os.ReadFile(file)
+	data, err := bounded.ReadFile(file, bounded.Large)
 	if err != nil {
 		return nil, fmt.Errorf("--reference needs a CSV file: %w", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/version"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/nettcp"
 )
 
@@ -29,7 +30,7 @@ const (
 
 // ReadCertificates reads a file that contains one or more PEM certificates and nothing else.
 func ReadCertificates(path string) ([]*x509.Certificate, error) {
-	data, err := os.ReadFile(path)
+	data, err := bounded.ReadFile(path, bounded.Small)
 	if err != nil {
 		return nil, err
 	}

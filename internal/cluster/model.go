@@ -3,11 +3,11 @@
 package cluster
 
 import (
-	"os"
 	"path/filepath"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 )
 
 // The model of a cluster is the part of its original scenario that describes simulated hardware. Nodes do not read it.
@@ -19,7 +19,7 @@ func (c *Cluster) hasSharedChannel(catalog *scenario.Catalog) bool {
 	s := *c.scenario
 	s.Topology, s.TopologyFile, s.N = c.topologyName(), nil, len(c.Record().Members)
 	path := filepath.Join(c.Dir, s.Topology)
-	if data, err := os.ReadFile(path); err == nil { // otherwise, the topology is embedded
+	if data, err := bounded.ReadFile(path, bounded.Small); err == nil { // otherwise, the topology is embedded
 		s.TopologyFile = scenario.NewFile(s.Topology, path, data)
 	}
 	delays, err := catalog.Delays(&s)

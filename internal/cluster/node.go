@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/nettcp/wal"
 	"github.com/edgebft/edgebft/protocols"
@@ -78,7 +79,7 @@ func (n *Node) resolvePath(name string) string {
 // readSeed reads the private seed from which all keys of the node are derived.
 func (n *Node) readSeed() (seed Key, err error) {
 	path := n.resolvePath(n.Seed)
-	data, err := os.ReadFile(path)
+	data, err := bounded.ReadFile(path, bounded.Small)
 	if err != nil {
 		return seed, n.doc.Errorf("seed", "%w", err)
 	}

@@ -7,13 +7,13 @@ import (
 	"embed"
 	"encoding/hex"
 	"fmt"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -45,7 +45,7 @@ func Load(nameOrFile string) (*Profile, error) {
 		}
 		return Parse(nameOrFile+".yaml", data)
 	}
-	data, err := os.ReadFile(nameOrFile)
+	data, err := bounded.ReadFile(nameOrFile, bounded.Small)
 	if err != nil {
 		return nil, fmt.Errorf("profile: %w", err)
 	}

@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
-	"os"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/format/ratetrace"
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -49,7 +49,7 @@ func Load(nameOrFile string) (*Topology, error) {
 		}
 		return parseEmbedded(nameOrFile, data)
 	}
-	data, err := os.ReadFile(nameOrFile)
+	data, err := bounded.ReadFile(nameOrFile, bounded.Small)
 	if err != nil {
 		// An extension with digits, as in site-2.4ghz, suggests a misspelt name rather than a file.
 		if ext := filepath.Ext(nameOrFile); strings.ContainsAny(ext, "0123456789") {

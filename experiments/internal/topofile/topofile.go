@@ -4,14 +4,17 @@
 package topofile
 
 import (
+	"errors"
 	"fmt"
-	"os"
+	"io/fs"
 	"regexp"
 	"slices"
+	"syscall"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/format/csvtable"
 	"github.com/edgebft/edgebft/internal/format/pings"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
@@ -33,15 +36,20 @@ func Parse(path string, data []byte) (*topology.Topology, error) {
 func Source(name string, file *scenario.File, sites []string) (*scenario.File, error) {
 	if file == nil {
 		data, err := topology.Source(name)
-		if err != nil {
-			data, err = os.ReadFile(name)
+		if err != nil && csvtable.IsTable(name) {
+			data, err = bounded.ReadFile(name, bounded.Table)
+		} else if err != nil {
+			data, err = bounded.ReadFile(name, bounded.Small)
 		}
-		if err != nil {
+		switch {
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.EISDIR):
 			_, err = topology.Load(name) // this error distinguishes a misspelt name from a missing file
-		} else if csvtable.IsTable(name) {
+		case err != nil:
+			return nil, err
+		case csvtable.IsTable(name):
 			data, err = pings.CachedTopology(name, data, sites)
 			sites = nil
-		} else {
+		default:
 			data, err = topology.EmbedTraces(name, data)
 		}
 		if err != nil {

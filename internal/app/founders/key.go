@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/internal/system/hidden"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/workloads/market/founding"
@@ -62,7 +63,7 @@ func ReadSeed(path string) (Seed, error) {
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
 		return Seed{}, fmt.Errorf("%s can be read by others (mode %04o); run: chmod 600 %s", path, mode, path)
 	}
-	data, err := os.ReadFile(path)
+	data, err := bounded.ReadFile(path, bounded.Small)
 	if err != nil {
 		return Seed{}, err
 	}

@@ -12,12 +12,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"strings"
 
 	"filippo.io/edwards25519"
 
 	"github.com/edgebft/edgebft/internal/app/device"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
@@ -28,9 +28,9 @@ func PublicKey(path string, stdin io.Reader) (key ed25519.PublicKey, generated b
 	var data []byte
 	if path == "-" {
 		path = "the standard input"
-		data, err = io.ReadAll(stdin)
+		data, err = bounded.ReadAll(path, stdin, bounded.Small)
 	} else {
-		data, err = os.ReadFile(path)
+		data, err = bounded.ReadFile(path, bounded.Small)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		if strings.HasSuffix(strings.TrimSuffix(path, ".pem"), ".pub") {

@@ -9,12 +9,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/internal/app/device"
 	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
@@ -71,7 +71,7 @@ func newProposal(a *device.Authority, entries []device.Entry) *Proposal {
 
 // ReadProposal reads a proposal and verifies its signatures.
 func ReadProposal(path string) (*Proposal, error) {
-	data, err := os.ReadFile(path)
+	data, err := bounded.ReadFile(path, bounded.Large)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}

@@ -43,7 +43,7 @@ func newAccessPolicy(o *Options) (*accessPolicy, error) {
 	}
 	a := &accessPolicy{address: net.JoinHostPort(host, port), devicesOnly: !httpserver.IsLoopback(host) && o.TokenFile == ""}
 	if o.CertificateFile != "" {
-		pair, err := tls.LoadX509KeyPair(o.CertificateFile, o.KeyFile)
+		pair, err := httpserver.LoadKeyPair(o.CertificateFile, o.KeyFile)
 		if err != nil {
 			return nil, fmt.Errorf("cannot load the PEM files %s and %s: %w", o.CertificateFile, o.KeyFile, err)
 		}

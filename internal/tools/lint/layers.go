@@ -34,6 +34,9 @@ type layer struct {
 	thirdParty []string
 }
 
+// boundedReads replaces os.ReadFile for the files that users name, so every layer may import it.
+const boundedReads = "internal/system/bounded"
+
 var noImports = []string{}
 
 const msgp = "github.com/tinylib/msgp"
@@ -107,6 +110,7 @@ var layers = []layer{
 	{"internal/system/httpserver", noImports, noImports},
 	{"internal/format/hostlist", []string{"internal/system/netaddr"}, []string{"golang.org/x/text"}},
 	{"internal/format/safecsv", noImports, noImports},
+	{boundedReads, noImports, noImports},
 	{"internal/system/hidden", noImports, noImports},
 	{"internal/system/warn", noImports, noImports},
 	{"internal/system/mdns", noImports, []string{"golang.org/x/net"}},
@@ -204,7 +208,7 @@ func CheckImport(from, to string) string {
 	if !inside {
 		return l.checkThirdParty(rel, to)
 	}
-	if own := layerOf(target); own == l {
+	if own := layerOf(target); own == l || target == boundedReads {
 		return ""
 	}
 	for _, pattern := range l.allowedImports {

@@ -8,6 +8,8 @@ import (
 	"image/png"
 	"os"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/system/bounded"
 )
 
 // Camera waits for the next frame, and returns it as JPEG or PNG with its capture time.
@@ -30,14 +32,14 @@ func FileCamera(path string) Camera {
 		if err != nil {
 			return nil, time.Time{}, err
 		}
-		previous, err := os.ReadFile(path)
+		previous, err := bounded.ReadFile(path, bounded.Large)
 		for err == nil {
 			var current os.FileInfo
 			if current, err = os.Stat(path); err != nil {
 				break
 			}
 			if !current.ModTime().Equal(old.ModTime()) {
-				if img, err := os.ReadFile(path); err != nil || !bytes.Equal(img, previous) {
+				if img, err := bounded.ReadFile(path, bounded.Large); err != nil || !bytes.Equal(img, previous) {
 					return img, current.ModTime(), err
 				}
 				old = current

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
@@ -32,7 +33,7 @@ func openPersistentList[T any](path, what, flag string) (b *persistentList[T], e
 		}
 		return nil, fmt.Errorf("cannot store %s (choose another file with %s): %w", what, flag, err)
 	}
-	text, err := os.ReadFile(path)
+	text, err := bounded.ReadFile(path, bounded.Large)
 	if errors.Is(err, fs.ErrNotExist) {
 		return b, nil
 	}

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"os"
 
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -39,7 +40,7 @@ type promiseFile struct {
 
 // readPromises reads a promise file without locking it. The result is not open for writing.
 func readPromises(path string, log *slog.Logger) (f *promiseFile, list []soldReading, err error) {
-	data, err := os.ReadFile(path)
+	data, err := bounded.ReadFile(path, bounded.Large)
 	if err != nil {
 		return nil, nil, err
 	}

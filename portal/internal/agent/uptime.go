@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -46,7 +46,7 @@ func openTally(path string, device market.ID, slot uint64) (*tally, error) {
 	if path == "" {
 		return t, nil
 	}
-	text, err := os.ReadFile(path)
+	text, err := bounded.ReadFile(path, bounded.Large)
 	if errors.Is(err, fs.ErrNotExist) {
 		return t, nil
 	}

@@ -21,6 +21,8 @@ import (
 	"time"
 
 	"github.com/gorilla/websocket"
+
+	"github.com/edgebft/edgebft/internal/system/httpserver"
 )
 
 const (
@@ -110,7 +112,7 @@ func (e *Endpoint) Serve(ctx context.Context) (err error) {
 	}
 	context.AfterFunc(ctx, func() { _ = s.Close() })
 	if e.Certificate != "" {
-		err = s.ServeTLS(e.listener, e.Certificate, e.Key)
+		err = httpserver.ServeTLS(s, e.listener, e.Certificate, e.Key)
 	} else {
 		err = s.Serve(e.listener)
 	}

@@ -9,12 +9,12 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"os"
 	"path/filepath"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -127,7 +127,7 @@ func ClockSeed(seed [32]byte) [32]byte {
 
 // Read reads and validates a genesis file, and also checks the state root recorded in the file.
 func Read(path string) (*File, error) {
-	data, err := os.ReadFile(path)
+	data, err := bounded.ReadFile(path, bounded.Small)
 	if err != nil {
 		return nil, err
 	}
