@@ -14,17 +14,17 @@ const (
 	// maxProxiedLogins is the number of logins that may be in progress through jump hosts and other proxies. By default,
 	// sshd drops connections at random once ten logins are in progress (MaxStartups).
 	maxProxiedLogins = 8
-	// A login that a jump host has dropped, because of other users' logins, is retried maxLoginRetries times.
-	maxLoginRetries = 3
+	// maxLoginRetries allows for a jump host that drops a login because of other users' logins.
+	maxLoginRetries = 2
 	loginRetryDelay = time.Second
 )
 
 // proxiedLogins is the semaphore for maxProxiedLogins. All proxies share it, because one jump host can have many names.
 var proxiedLogins = make(chan struct{}, maxProxiedLogins)
 
-// droppedLoginPattern matches ssh's message for a connection that a server has closed. Behind a proxy, only the message
-// about the jump host has an IP address; ssh prints UNKNOWN for the machine itself.
-var droppedLoginPattern = regexp.MustCompile(`Connection (closed|reset) by [\d.:a-f]+(%\S+)? port`)
+// droppedLoginPattern matches ssh's messages for a proxy that has ended before the machine responded. With a shared
+// connection, ssh discards the proxy's own messages, so these also appear if the jump host cannot reach the machine.
+var droppedLoginPattern = regexp.MustCompile(`exchange_identification|Connection (closed|reset) by UNKNOWN`)
 
 // awaitLoginSlot waits until the next script may connect. The caller must call release once the script has started or
 // failed; further calls have no effect.
@@ -48,7 +48,7 @@ func (notify notifyingWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// wasDroppedByJumpHost reports whether a first login failed because the jump host closed the connection.
+// wasDroppedByJumpHost reports whether a first login failed because the proxy closed the connection.
 func (s *sshClient) wasDroppedByJumpHost(err error) bool {
 	return err != nil && s.viaProxy.Load() && !s.loggedIn.Load() && droppedLoginPattern.MatchString(err.Error())
 }

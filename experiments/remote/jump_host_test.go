@@ -53,13 +53,12 @@ type readerFunc func([]byte) (int, error)
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 func TestOnlyLoginsThatTheJumpHostDroppedAreRetried(t *testing.T) {
-	const closed = "kex_exchange_identification: Connection closed by remote host\n"
-	const target = closed + "Connection closed by UNKNOWN port 65535"
+	const closed = "Connection closed by UNKNOWN port 65535"
 	for message, dropped := range map[string]bool{
-		closed + "Connection closed by 192.0.2.1 port 22\n" + target:          true,
-		"Connection reset by 2001:db8::1 port 22\n" + target:                  true,
-		"channel 0: open failed: connect failed: No route to host\n" + target: false,
-		"pi@gate: Permission denied (publickey).\n" + target:                  false,
+		"kex_exchange_identification: Connection closed by remote host\n" + closed: true,
+		closed: true,
+		"Connection timed out during banner exchange": false,
+		"pi@board: Permission denied (publickey).":    false,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m, attempts := new(Options).machineAt("board"), 0

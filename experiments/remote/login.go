@@ -107,14 +107,16 @@ func (c *preflightCheck) loginProblem(m *machine, err error) string {
 			m.Destination + "\" prints, and log in once"
 	case strings.Contains(text, "Host key verification failed"):
 		remedy = "Log in once to verify and accept the host key: ssh " + m.Destination
-	case m.wasDroppedByJumpHost(err):
-		remedy = "The jump host closed the connection; check its log, and MaxStartups in its sshd_config"
 	case offlinePattern.MatchString(text) && c.unreachableRemedy != nil:
 		remedy = c.unreachableRemedy(m)
 	case offlinePattern.MatchString(text):
 		remedy = "Check the address and that the machine is on"
 	case strings.Contains(text, "Permission denied"):
 		remedy = "Check --user, and install your SSH key: ssh-copy-id " + m.Destination
+	}
+	if m.wasDroppedByJumpHost(err) {
+		remedy = "The jump host or proxy refused the login, is overloaded (MaxStartups), or cannot reach the machine; " +
+			"\"ssh " + m.Destination + "\" prints the cause. " + remedy
 	}
 	return "ssh: " + strings.TrimSuffix(text, ".") + ". " + remedy
 }
