@@ -5,6 +5,7 @@
 package bounded
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"io/fs"
@@ -28,10 +29,22 @@ func ReadFile(path string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && info.Size() > limit {
+	var size int64 // 0 if unknown
+	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+		size = info.Size()
+	}
+	if size > limit {
 		return nil, tooLargeError(path, limit)
 	}
-	return ReadAll(path, f, limit)
+	if size == 0 {
+		return ReadAll(path, f, limit)
+	}
+	data := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead)) // io.ReadAll would need twice the memory
+	n, err := data.ReadFrom(io.LimitReader(f, limit+1))
+	if n > limit {
+		return nil, tooLargeError(path, limit)
+	}
+	return data.Bytes(), err
 }
 
 // ReadAll is like io.ReadAll, but rejects more than limit bytes. The name appears in that error.
