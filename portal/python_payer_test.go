@@ -138,6 +138,7 @@ func TestPayerInPython(t *testing.T) {
 	}
 	printed := fmt.Sprint("200 b'' 2 ", s.wallet("maker").Account, " ", s.wallet("alice").Account)
 	require.Equal(t, printed, run(s.exampleFromManual()))
+	step("proxy", s.portalProcess.url)
 	step("refusals", s.portalProcess.url)
 	s.requireCharged(5)
 	step("retries", s.portalProcess.url)

@@ -31,6 +31,7 @@ from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import Any, BinaryIO
 from urllib.parse import quote, unquote, urlsplit
+from urllib.request import getproxies, proxy_bypass
 
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
@@ -750,6 +751,22 @@ class _Connection:
         return current and not closed.poll(0)
 
 
+def _portal_connection(scheme: str, host: str) -> http.client.HTTPConnection:
+    """Returns an unopened connection to a portal, which passes through the environment's proxy like other requests."""
+    kind = http.client.HTTPSConnection if scheme == "https" else http.client.HTTPConnection
+    address = getproxies().get(scheme)
+    if not address or proxy_bypass(host):
+        return kind(host, timeout=TUNNEL_TIMEOUT)
+    proxy = urlsplit(address if "://" in address else "//" + address)
+    headers = {}
+    if proxy.username:
+        login = unquote(f"{proxy.username}:{proxy.password or ''}")
+        headers["Proxy-Authorization"] = "Basic " + base64.b64encode(login.encode()).decode()
+    connection = kind(proxy.hostname or "", proxy.port or 80, timeout=TUNNEL_TIMEOUT)
+    connection.set_tunnel(host, headers=headers)  # also for http, because proxies drop the header Upgrade
+    return connection
+
+
 class _Tunnel:
     """A byte stream in binary WebSocket messages (RFC 6455)."""
 
@@ -757,8 +774,7 @@ class _Tunnel:
 
     def __init__(self, address: str) -> None:
         url = urlsplit(address)
-        kind = http.client.HTTPSConnection if url.scheme == "https" else http.client.HTTPConnection
-        self.http = kind(url.netloc, timeout=TUNNEL_TIMEOUT)
+        self.http = _portal_connection(url.scheme, url.netloc)
         try:
             self.http.request("GET", url.path, headers={
                 "Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13",

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """The steps of TestPayerInPython. Arguments: step, portal, key file and device. The price is 2, and the fee is 1."""
+import os
 import sys
 import tracemalloc
 from concurrent.futures import ThreadPoolExecutor
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from unittest import TestCase
 from unittest.mock import patch
 
@@ -105,6 +107,27 @@ def tunnel():
     old = edit(device + ".device.json", address="without a port")
     streams()
     edit(device + ".device.json", **old)
+
+
+def proxy() -> None:
+    """The tunnel asks the environment's proxy, which refuses here, unless no_proxy lists the portal."""
+    requests = []
+
+    class Proxy(BaseHTTPRequestHandler):
+        def do_CONNECT(self) -> None:
+            requests.append((self.path, self.headers["Proxy-Authorization"]))
+            self.send_error(403)
+
+    with HTTPServer(("127.0.0.1", 0), Proxy) as server, ThreadPoolExecutor(1) as pool:
+        address, host = f"http://bob:p%40ss@127.0.0.1:{server.server_port}", portal.removeprefix("http://")
+        server.timeout = 60
+        for scheme in "http", "https":
+            with patch.dict(os.environ, {scheme + "_proxy": address, "no_proxy": ""}):
+                pool.submit(server.handle_request)
+                raises(OSError, "Tunnel connection failed: 403", payer._Tunnel, f"{scheme}://{host}/tunnel")
+    assert requests == [(host, "Basic Ym9iOnBAc3M=")] * 2, requests
+    with patch.dict(os.environ, http_proxy=address, no_proxy="127.0.0.1"):
+        payer._Tunnel(f"{portal}/v1/devices/{device}/tunnel").close()
 
 
 def threads():
