@@ -116,7 +116,11 @@ func (c *Client) send(ctx context.Context, method, path, contentType string, bod
 		return 0, err
 	}
 	if a.StatusCode < http.StatusBadRequest {
-		return a.StatusCode, json.Unmarshal(data, into)
+		err := json.Unmarshal(data, into)
+		if errors.As(err, new(*json.SyntaxError)) {
+			err = fmt.Errorf("%s returned %.60q, which is not a portal response: check the address (%w)", c.URL(), data, err)
+		}
+		return a.StatusCode, err
 	}
 	p := &Problem{Status: a.StatusCode}
 	var extra struct{ Proof *proof }
