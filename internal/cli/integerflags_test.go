@@ -39,7 +39,10 @@ func TestIntegerFlagsKeepPrefixesAndUnderscores(t *testing.T) {
 		{"sim", "seed", "010", "10"},
 		{"sim", "sites", "01,02", "01,02"},
 	} {
-		f := parseLine(t, "edgebft "+c.command+" --"+c.flag+" "+c.text).Flag(c.flag)
+		cmd, _, err := rootCommand(newCommon(nil)).Find(strings.Fields(c.command))
+		require.NoError(t, err)
+		f := cmd.Flag(c.flag)
+		require.NoError(t, f.Value.Set(c.text), c)
 		require.Equal(t, c.want, f.Value.String(), c)
 	}
 }
