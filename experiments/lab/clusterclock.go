@@ -44,11 +44,13 @@ const noCollectorCause = `no portal collects clock readings; run a portal withou
 
 // describeStopCause explains why ledger time stands still, and names the machines that are responsible.
 func describeStopCause(members []deploy.Status, h clusterHealth, frontends []frontend.Report) string {
-	var unready, unsigned, mute, down []string
+	var lost, unready, unsigned, mute, down []string
 	signed, requested := 0, false
 	for _, st := range members {
 		name := fmt.Sprintf("replica %d at %s", st.Replica, st.Address)
-		if !isAvailable(&st) {
+		if st.State != "up" {
+			lost = append(lost, name)
+		} else if !isAvailable(&st) {
 			unready = append(unready, name)
 		}
 		s := st.Said.LedgerTime
@@ -70,8 +72,10 @@ func describeStopCause(members []deploy.Status, h clusterHealth, frontends []fro
 		}
 	}
 	switch {
+	case len(members)-len(lost) < h.quorum: // the others are unready only for lack of a quorum
+		return "too few validators are ready; restore " + strings.Join(lost, ", ")
 	case h.spareFaults() < 0:
-		return "too few validators are ready; restore " + strings.Join(unready, ", ")
+		return "too few validators are ready; check " + strings.Join(append(lost, unready...), ", ")
 	case signed >= h.quorum && len(mute) > 0:
 		return "the validators are ready and have signed the next tick, but it is not committed by " +
 			strings.Join(mute, ", ") + "; read the portal's log first"

@@ -32,6 +32,7 @@ func TestStatusNamesTheCauseOfAStoppedClock(t *testing.T) {
 		for i, c := range clocks {
 			list[i].State, list[i].Said.LedgerTime, list[i].ClockOffset = "up", c, -time.Duration(i/3)*5*time.Second
 		}
+		list[0].Said.Unready = len(clocks) < 3
 		return examineSite(list, clusterHealth{memberCount: 4, f: 1, quorum: 3, availableCount: len(clocks)}, portals)
 	}
 	require.Zero(t, examine())
