@@ -23,6 +23,7 @@ type board struct {
 	bridge, address, router string
 	sshDestination          string // the controller's name for the board
 	setupScript             string // runs as root after each boot
+	hasCard                 bool   // /var/lib is a file system of its own; see insertCard
 
 	diskDir     string
 	initProcess *exec.Cmd
@@ -48,6 +49,9 @@ func (b *board) flash(t *testing.T, publicKey string) {
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(disk)) })
 	mustOutput(t, exec.Command("sh", "testdata/flash.sh", disk, b.name, b.shell, b.locale, publicKey))
 	b.diskDir = disk
+	if b.hasCard {
+		b.insertCard(t)
+	}
 }
 
 // boot returns when the board accepts logins.

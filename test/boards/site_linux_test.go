@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -40,7 +41,7 @@ Host pi4 203.0.113.14
 	HostKeyAlias pi4
 `
 
-// site is a test network of four boards. The first board is also the controller, on which the operator's commands run.
+// site is a test network of four boards. The operator's commands run on the controller, which may be one of them.
 // Every board resolves its own name to 127.0.1.1.
 type site struct {
 	boards     []*board
@@ -63,13 +64,10 @@ func requirePackages(t *testing.T) {
 }
 
 func newSite(t *testing.T) *site {
-	runOnRouter(t, networkSetupScript)
 	if out, err := exec.Command("nft", natRules).CombinedOutput(); err != nil {
 		t.Skipf("the boards need a kernel with NAT: %v: %s", err, out)
 	}
-	key := filepath.Join(t.TempDir(), "id_ed25519")
-	mustOutput(t, exec.Command("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key))
-	s := &site{publicKey: mustOutput(t, exec.Command("cat", key+".pub")), boards: []*board{
+	s := &site{boards: []*board{
 		{
 			name: "pi1", sshDestination: "pi1", shell: "/bin/bash", locale: "de_DE.UTF-8",
 			bridge: "lan", address: "192.168.1.11", router: "192.168.1.1",
@@ -90,8 +88,21 @@ func newSite(t *testing.T) *site {
 		},
 	}}
 	s.controller = s.boards[0]
+	s.start(t)
+	return s
+}
+
+// start connects and boots the boards and the controller, and lets the controller log in to the boards.
+func (s *site) start(t *testing.T) {
+	runOnRouter(t, networkSetupScript)
+	key := filepath.Join(t.TempDir(), "id_ed25519")
+	mustOutput(t, exec.Command("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key))
+	s.publicKey = mustOutput(t, exec.Command("cat", key+".pub"))
 	for _, b := range s.boards {
 		s.bootWithBlankDisk(t, b)
+	}
+	if !slices.Contains(s.boards, s.controller) {
+		s.bootWithBlankDisk(t, s.controller)
 	}
 	dir := s.controller.diskDir + "/home/pi/.ssh"
 	mustOutput(t, exec.Command("install", "-o", "1000", "-m", "600", key, dir))
@@ -99,7 +110,6 @@ func newSite(t *testing.T) *site {
 	for _, b := range s.boards {
 		s.acceptHostKey(t, b)
 	}
-	return s
 }
 
 func (s *site) bootWithBlankDisk(t *testing.T, b *board) {

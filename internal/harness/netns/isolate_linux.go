@@ -16,8 +16,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// Isolate reruns a test in a child process with an empty network namespace, and reports whether the caller is that
-// child. It skips the test if this system cannot run sshd in namespaces.
+// Isolate reruns a test in a child process with an empty network namespace and private mounts, and reports whether the
+// caller is that child. It skips the test if this system cannot run sshd in namespaces.
 func Isolate(t *testing.T) bool {
 	const variable = "EDGEBFT_TEST_APART"
 	if os.Getenv(variable) != "" {
@@ -40,7 +40,7 @@ func Isolate(t *testing.T) bool {
 	require.NoError(t, err)
 	_, subtests, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
 	pattern := "^" + t.Name() + "$/(" + strings.ReplaceAll(subtests, "/", ")/(") + ")"
-	cmd := exec.Command("unshare", "-n", self, "-test.run="+pattern, "-test.v",
+	cmd := exec.Command("unshare", "-n", "-m", self, "-test.run="+pattern, "-test.v",
 		fmt.Sprint("-test.short=", testing.Short()))
 	cmd.Env = append(os.Environ(), variable+"=1")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr

@@ -5,7 +5,7 @@ set -eu
 [ $$ = 1 ]
 read -r _ # waits for the network interface
 mount() { command mount -n "$@"; }
-mount --bind "$1" "$1"
+mount --rbind "$1" "$1"
 cd "$1"
 mount -o remount,bind,suid,exec .
 mount --bind -o ro /usr usr
