@@ -94,7 +94,8 @@ SENDER_FIELD = slice(6, 14)  # in an encoded transaction
 MAX_BATCH, MAX_BATCH_BYTES = 1024, 256 << 10  # per request to /v1/batches
 MAX_PER_SENDER = 20  # per batch; transactions over an account's rate limit would use up the address's limit
 MAX_LAG_MS = 3000  # a portal whose ledger time lags further may be cut off from the validators
-OUTDATED = (106, 107, 108, 109, 221, 222)  # result codes for an outdated nonce, expiry, fee, sequence number or time
+# Result codes for an outdated chain (after a restore), nonce, expiry, fee, sequence number or time.
+OUTDATED = (103, 106, 107, 108, 109, 221, 222)
 BAD_TIMESTAMP = 222  # the result code for a reading that is too far ahead of the ledger's time
 MUTE_SECONDS = 8  # a portal that confirms nothing for this long is left; it reports "pending" after 10 seconds
 IDLE_SECONDS = 115  # limits the reuse of a connection and of a status; a portal closes idle connections after 120
@@ -337,6 +338,8 @@ class Portal:
         if known and not fetch and now >= self._estimate_after and now - known["at"] < IDLE_SECONDS:
             return known | {"time": known["time"] + int(1000 * (now - known["at"]))}
         status = self.ask("/v1/status")
+        if known and known["chain"] != status["chain"]:  # the ledger was restored, so its height has gone back
+            self._applied = int(status["applied"])
         self._status = known = {"chain": status["chain"], "time": int(status["time"]), "at": _uptime()}
         return known
 
