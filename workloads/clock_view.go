@@ -27,10 +27,15 @@ func publishLastTick(view *clockview.View, app protocols.Application) {
 	switch app := app.(type) {
 	case interface{ LastTick() market.LastTick }:
 		t := app.LastTick()
-		if old := view.Load(); old != nil && old.Tick == t.Tick && old.Reading == t.Reading && old.Paused == t.Paused {
-			return
+		p := clockview.Position{
+			Tick: t.Tick, Reading: t.Reading, Paused: t.Paused, Rewound: t.Rewound, RewindBelow: t.RewindBelow,
 		}
-		p := clockview.Position{Tick: t.Tick, Reading: t.Reading, Paused: t.Paused}
+		if old := view.Load(); old != nil {
+			p.Interval = old.Interval
+			if p == *old {
+				return
+			}
+		}
 		if s, ok := app.(interface{ Param(market.Param) uint64 }); ok {
 			ms := s.Param(market.TickPeriod) + min(s.Param(market.IdleTickMS), math.MaxUint32)
 			p.Interval = time.Duration(ms) * time.Millisecond

@@ -47,6 +47,7 @@ type Clock struct {
 	// observe its ledger (ClockConfig.View). Other clocks use hasLostDisk, lastClosedTick and signedReports instead.
 	reading ClockReport
 	readAt  protocols.Time
+	setBack setBackDetector
 }
 
 type pendingRequest struct {

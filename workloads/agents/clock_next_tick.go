@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/app/clockview"
+	"github.com/edgebft/edgebft/protocols"
 )
 
 const (
@@ -16,6 +17,9 @@ const (
 	// collector has resent the request.
 	viewPollInterval = 10 * time.Millisecond
 	maxViewPolls     = 100
+	// rewindDelay is how long a clock must be far behind the ledger's last tick before it signs its reading anyway. The
+	// tick after a rewind may advance ledger time by a whole step, so rewinds must be rarer than one per step.
+	rewindDelay = 5 * time.Second
 )
 
 // answerWithView handles a collector's request if the clock can observe its replica's ledger (ClockConfig.View).
@@ -48,8 +52,8 @@ func (c *Clock) reportNextTick(collector int, p *clockview.Position) {
 	}
 }
 
-// refreshReading ensures that c.reading is recent, and would advance a ledger that is at position p. It returns false
-// if the wall clock is not ahead of the ledger.
+// refreshReading ensures that c.reading is recent, and would advance or rewind a ledger that is at position p. It
+// returns false if the wall clock is not ahead of the ledger, unless it has been set back.
 func (c *Clock) refreshReading(p *clockview.Position, after uint64) bool {
 	now := uint64(max(c.env.Clock().Sub(c.cfg.Origin).Milliseconds(), 0))
 	recent := c.env.Now().Sub(c.readAt) < maxReadingAge
@@ -57,12 +61,30 @@ func (c *Clock) refreshReading(p *clockview.Position, after uint64) bool {
 		now = max(c.cfg.Source(), after+1, p.Reading+1)
 		recent = now == c.reading.Time
 	}
-	if c.reading.Tick == p.Tick+1 && c.reading.Time > p.Reading && recent {
+	setBack := c.setBack.observe(c.env.Now(), now, p)
+	if c.reading.Tick == p.Tick+1 && (c.reading.Time > p.Reading || setBack) && recent {
 		return true
 	}
-	if now <= p.Reading {
+	if now <= p.Reading && !setBack {
 		return false
 	}
 	c.reading, c.readAt = c.newReport(p.Tick+1, now), c.env.Now()
 	return true
+}
+
+// setBackDetector measures how long a wall clock has been far behind the ledger's last tick.
+type setBackDetector struct {
+	isBehind bool
+	since    protocols.Time
+	rewound  uint64 // Position.Rewound at the time "since"
+}
+
+// observe reports whether the readings have been low enough for a rewind for rewindDelay. Each rewind restarts the
+// delay. A reading of 0 never counts, because the clock is then before the ledger's origin, and does not advance.
+func (d *setBackDetector) observe(now protocols.Time, reading uint64, p *clockview.Position) bool {
+	isBehind := 0 < reading && reading < p.RewindBelow
+	if !isBehind || !d.isBehind || d.rewound != p.Rewound {
+		*d = setBackDetector{isBehind: isBehind, since: now, rewound: p.Rewound}
+	}
+	return now.Sub(d.since) >= rewindDelay
 }

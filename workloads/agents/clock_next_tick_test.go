@@ -112,3 +112,43 @@ func TestStatusShowsWhyTimeStandsStill(t *testing.T) {
 	c.runUntil(32 * time.Second)
 	require.False(t, c.collector.node.(*Collector).Unanswered())
 }
+
+func TestClockSignsALowReadingOnlyAfterADelayThatEachRewindRestarts(t *testing.T) {
+	ahead := clockview.Position{Reading: 60_000, RewindBelow: 55_000}
+	rewound := ahead
+	rewound.Rewound = 7000
+	var d setBackDetector
+	for i, step := range []struct {
+		at      time.Duration
+		reading uint64
+		p       clockview.Position
+		want    bool
+	}{
+		{0, 1000, ahead, false},
+		{rewindDelay - 1, 1000, ahead, false},
+		{rewindDelay, 1000, ahead, true},
+		{rewindDelay, 1000, rewound, false},
+		{2 * rewindDelay, 1000, rewound, true},
+		{3 * rewindDelay, 55_000, rewound, false}, // close enough to catch up
+		{4 * rewindDelay, 1000, rewound, false},
+		{5 * rewindDelay, 0, rewound, false}, // before the origin
+		{6 * rewindDelay, 0, rewound, false},
+	} {
+		require.Equal(t, step.want, d.observe(protocols.Time(step.at), step.reading, &step.p), i)
+	}
+}
+
+func TestCollectorOmitsAHighReadingFromARewind(t *testing.T) {
+	c := &Collector{cfg: CollectorConfig{Quorum: 3}, ledgerTimeMS: 60_000, timeNotAdvanced: true}
+	for replica, ms := range []uint64{61_000, 1000, 1001, 1002} {
+		c.reports = append(c.reports, &Report{Replica: replica, Time: ms})
+	}
+	require.Equal(t, []Report{*c.reports[1], *c.reports[2], *c.reports[3]}, c.selectQuorum())
+}
+
+func TestStandbyDatesReadingsAfterARewind(t *testing.T) {
+	var s portalStandby
+	s.estimateReadingTime(60_000, 0)
+	s.estimateReadingTime(1000, protocols.Time(time.Minute))
+	require.Equal(t, protocols.Time(time.Minute), s.readAt)
+}

@@ -394,12 +394,20 @@ func (c *Collector) tryYieldTick(wasActive bool) bool {
 
 // selectQuorum returns up to a quorum of readings, in ascending order of replica. It normally takes the lowest-numbered
 // replicas. It takes the highest readings instead if an earlier selection did not advance time or exceeded MaxSpread.
+// If a quorum of clocks has been set back, it ignores the other clocks, because a rewind must contain no high reading.
 func (c *Collector) selectQuorum() []Report {
-	var reports []Report
+	var reports, low []Report
 	for _, r := range c.reports {
-		if r != nil {
-			reports = append(reports, *r)
+		if r == nil {
+			continue
 		}
+		reports = append(reports, *r)
+		if isSetBack(r.Time, c.ledgerTimeMS) {
+			low = append(low, *r)
+		}
+	}
+	if len(low) >= c.cfg.Quorum {
+		reports = low
 	}
 	if c.timeNotAdvanced || c.spreadExceeded {
 		sort.SliceStable(reports, func(i, j int) bool { return reports[i].Time > reports[j].Time })
@@ -407,6 +415,12 @@ func (c *Collector) selectQuorum() []Report {
 	reports = reports[:min(len(reports), c.cfg.Quorum)]
 	sort.Slice(reports, func(i, j int) bool { return reports[i].Replica < reports[j].Replica })
 	return reports
+}
+
+// isSetBack reports whether a reading is further below an earlier reading than the skew of correct clocks can explain.
+func isSetBack(reading, earlier uint64) bool {
+	const minDistanceMS = 5000
+	return reading < earlier && earlier-reading > minDistanceMS
 }
 
 // submitTick builds the tick once a quorum has answered.

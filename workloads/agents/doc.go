@@ -32,6 +32,12 @@
 // collectors ([Collector.Standby], [Collector.Reserve]) take over when ticks are overdue. They take over sooner if late
 // ticks have paused the ledger for more than 1/32 of the time.
 //
+// # Clocks that are set back
+//
+// A clock that is far behind the last tick for five seconds, measured on the monotonic clock, signs its low reading. A
+// quorum of low readings makes a rewind: a tick that adds no ledger time, and from whose reading later ticks continue.
+// The clock waits again after each rewind. Correct clocks are never that far apart, so they never sign a rewind.
+//
 // # Clocks without a view
 //
 // A clock without a view of the ledger must trust its collectors. A collector that requests ticks early can then stop

@@ -34,6 +34,9 @@ type portalStandby struct {
 // because another collector may have held the tick back. The estimate uses the difference from the previous reading,
 // plus a margin for drift, so it does not depend on the portal's wall clock.
 func (s *portalStandby) estimateReadingTime(reading uint64, now protocols.Time) {
+	if isSetBack(reading, s.lastReadingMS) {
+		s.lastReadingMS = 0
+	}
 	if reading <= s.lastReadingMS {
 		return
 	}

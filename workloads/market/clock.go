@@ -33,7 +33,7 @@ func (s *State) clockQuorum() int {
 
 // clockTick advances ledger time from the validators' clock reports. With 2f+1 reports it uses the lower median, which
 // lies between two honest reports. With f+1 reports (n = 2f+1) it uses the minimum, because any other report could be
-// ahead of all honest clocks.
+// ahead of all honest clocks. A tick whose reports are all far in the past is a rewind; see rewindRulesVersion.
 func (s *State) clockTick(p *ClockTick) Code {
 	times := make([]uint64, 0, len(p.Reports))
 	for i := range p.Reports {
@@ -50,6 +50,12 @@ func (s *State) clockTick(p *ClockTick) Code {
 	reading, lag := times[(len(times)-1)/2], uint64(0)
 	if s.config.usesMinimumReport {
 		reading, lag = times[0], times[s.maxFaulty()]-times[0]
+	}
+	if times[len(times)-1] < s.rewindBelow() {
+		c := s.clock.mut(0)
+		c.rewind(reading)
+		c.Tick = s.tx.Nonce
+		return OK
 	}
 	if reading <= s.clock.get(0).wallTimeMS() {
 		return ErrClockNotAhead

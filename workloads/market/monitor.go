@@ -12,17 +12,17 @@ import (
 // Monitor checks the invariants of state transitions, using a summary of the previous state. Call [Monitor.After] once
 // per applied transaction.
 type Monitor struct {
-	hasCaptured     bool
-	now, tick       uint64
-	pausedMS        uint64
-	treasury, fees  uint64
-	accounts        map[uint64]Account
-	channels        map[ID]Channel
-	auctions        map[ID]Auction
-	grantEnds       map[partyKey]uint64
-	owners          map[ID]ownershipPeriod // the owner of each device or topic that has access grants
-	settledVerdicts map[epochKey]verdictSummary
-	tier2           tier2Rows
+	hasCaptured         bool
+	now, tick           uint64
+	pausedMS, rewoundMS uint64
+	treasury, fees      uint64
+	accounts            map[uint64]Account
+	channels            map[ID]Channel
+	auctions            map[ID]Auction
+	grantEnds           map[partyKey]uint64
+	owners              map[ID]ownershipPeriod // the owner of each device or topic that has access grants
+	settledVerdicts     map[epochKey]verdictSummary
+	tier2               tier2Rows
 }
 
 // ownershipPeriod identifies a period in which one account owns a device. head is the head of the device's ownership
@@ -59,7 +59,8 @@ func (m *Monitor) After(s *State) error {
 func (m *Monitor) capture(s *State) {
 	c := s.clock.get(0)
 	*m = Monitor{
-		hasCaptured: true, now: c.Now, tick: c.Tick, pausedMS: c.Paused, treasury: s.Pot(Kitty), fees: s.Pot(Fees),
+		hasCaptured: true, now: c.Now, tick: c.Tick, pausedMS: s.LastTick().Paused, rewoundMS: c.Rewound,
+		treasury: s.Pot(Kitty), fees: s.Pot(Fees),
 		accounts: make(map[uint64]Account, len(s.accounts.rows)), channels: make(map[ID]Channel, len(s.channels.rows)),
 		auctions: make(map[ID]Auction, len(s.auctions.rows)), grantEnds: make(map[partyKey]uint64, len(s.grants.rows)),
 		settledVerdicts: make(map[epochKey]verdictSummary,
@@ -93,7 +94,9 @@ func (m *Monitor) capture(s *State) {
 
 // checkTime checks that time never goes backwards and that no stake unbonds early.
 func (m *Monitor) checkTime(_ *State, old *Monitor) error {
-	if m.now < old.now || (m.now == old.now) != (m.tick == old.tick) || m.tick > old.tick+1 {
+	isRewind := m.rewoundMS != old.rewoundMS
+	mustAdvance := m.tick != old.tick && !isRewind
+	if m.now < old.now || (m.now > old.now) != mustAdvance || isRewind && m.tick == old.tick || m.tick > old.tick+1 {
 		return fmt.Errorf("deadlines: time went from %d (tick %d) to %d (tick %d)", old.now, old.tick, m.now, m.tick)
 	}
 	if m.pausedMS < old.pausedMS || m.pausedMS > old.pausedMS && m.tick == old.tick {

@@ -35,19 +35,28 @@ func (v *Clock) Wall(ms uint64) uint64 {
 			wall = addSat(wall, p.MS)
 		}
 	}
-	return wall
+	return wall - min(wall, v.Lead)
 }
 
 // wallTimeMS returns the validators' wall-clock time at the last tick.
-func (v *Clock) wallTimeMS() uint64 { return v.Now + v.Paused }
+func (v *Clock) wallTimeMS() uint64 { return v.Now + v.Paused - v.Lead }
 
-// LastTick holds the number of a ledger's last tick, the validators' time at that tick, and Clock.Paused.
-type LastTick struct{ Tick, Reading, Paused uint64 }
+// LastTick describes a ledger's last tick.
+type LastTick struct {
+	// Tick is the tick's number, and Reading is the validators' time at that tick. Paused is the sum of all pauses.
+	// Unlike Clock.Paused, it does not decrease when the clocks are set back.
+	Tick, Reading, Paused uint64
+	// Rewound equals Clock.Rewound. The next tick sets the clocks back if all its readings are below RewindBelow.
+	Rewound, RewindBelow uint64
+}
 
 // LastTick returns the part of the state that a validator needs to sign the next tick.
 func (s *State) LastTick() LastTick {
 	c := s.clock.get(0)
-	return LastTick{c.Tick, c.wallTimeMS(), c.Paused}
+	return LastTick{
+		Tick: c.Tick, Reading: c.wallTimeMS(), Paused: addSat(c.Paused, c.Rewound-c.Lead),
+		Rewound: c.Rewound, RewindBelow: s.rewindBelow(),
+	}
 }
 
 func (v *Clock) pauses() []Pause {
@@ -68,22 +77,33 @@ func (v *Clock) addPause(ms uint64) {
 	v.Paused, v.History = v.Paused+ms, &PauseHistory{all}
 }
 
-// encodeOrDecodePauses handles the fields Paused, Slack and History. They are omitted while they are zero.
+// encodeOrDecodePauses handles the fields from Paused on. They are omitted while they are zero.
 func (v *Clock) encodeOrDecodePauses(c *codec) {
-	if c.optionalV5Fields(&v.Paused, &v.Slack); !c.isEncoding {
-		v.History = nil
+	if !c.isEncoding {
+		v.Paused, v.Slack, v.History, v.Rewound, v.Lead = 0, 0, nil, 0, 0
 	}
-	if v.Paused == 0 {
+	hasFields := func() bool { return v.Paused != 0 || v.Slack != 0 || v.Rewound != 0 }
+	if !c.hasV6Fields(hasFields(), 0) {
 		return
 	}
-	all := v.pauses()
-	list(c, &all, maxPauses, 16, func(c *codec, p *Pause) {
-		c.u64(&p.At)
-		c.u64(&p.MS)
-	})
-	if !c.isEncoding {
-		v.History = &PauseHistory{all}
+	c.u64(&v.Paused)
+	c.u64(&v.Slack)
+	if v.Paused > 0 {
+		all := v.pauses()
+		list(c, &all, maxPauses, 16, func(c *codec, p *Pause) {
+			c.u64(&p.At)
+			c.u64(&p.MS)
+		})
+		if !c.isEncoding {
+			v.History = &PauseHistory{all}
+		}
 	}
+	if c.hasV7Fields(v.Rewound != 0) {
+		c.u64(&v.Rewound)
+		c.u64(&v.Lead)
+		c.requireCanonical(v.Rewound != 0)
+	}
+	c.requireCanonical(hasFields())
 }
 
 // checkPauses checks that the recorded pauses are in order and add up to Paused.
@@ -95,8 +115,11 @@ func (v *Clock) checkPauses() error {
 		}
 		last, total = p.At, addSat(total, p.MS)
 	}
-	if total != v.Paused || v.wallTimeMS() < v.Now {
+	if total != v.Paused || v.Now+v.Paused < v.Now {
 		return fmt.Errorf("deadlines: the clock paused for %d ms, but its history has %d ms", v.Paused, total)
+	}
+	if v.Lead > 0 && (v.Paused > 0 || v.Lead > min(v.Now, v.Rewound)) {
+		return fmt.Errorf("deadlines: invalid lead of %d ms at %d, with pauses of %d ms", v.Lead, v.Now, v.Paused)
 	}
 	return nil
 }
@@ -125,7 +148,9 @@ func (s *State) advanceClock(reading, lag, idle uint64) {
 	if allowed != Forever {
 		c.Slack = min(lag, allowed-step)
 	}
-	if gap > step {
-		c.addPause(gap - step)
+	regained := min(gap-step, c.Lead) // clocks that were set back are catching up with ledger time
+	c.Lead -= regained
+	if pause := gap - step - regained; pause > 0 {
+		c.addPause(pause)
 	}
 }

@@ -76,7 +76,11 @@ func (s *State) readingAppend(p *ReadingAppend) Code {
 	if p.Seq != d.ReadSeq+1 {
 		return ErrSequence
 	}
-	if p.Time <= d.ReadTime && d.ReadSeq > 0 || p.Time > addSat(s.clock.get(0).wallTimeMS(), s.param(ReadingDrift)) {
+	c := s.clock.get(0)
+	latest := addSat(max(c.wallTimeMS(), c.Now), s.param(ReadingDrift))
+	// A previous reading that was dated by clocks that have since been set back does not block the device.
+	misdated := c.Rewound > 0 && d.ReadTime > latest
+	if p.Time <= d.ReadTime && d.ReadSeq > 0 && !misdated || p.Time > latest {
 		return ErrTimestamp
 	}
 	if s.rulesVersion() >= 2 {

@@ -16,6 +16,8 @@ type Position struct {
 	// Tick is the tick's number. The field Reading is the tick's time according to the validators' clocks, in ms. Paused
 	// is the total time for which ledger time has been paused, in ms.
 	Tick, Reading, Paused uint64
+	// Rewound and RewindBelow are like the fields of market.LastTick.
+	Rewound, RewindBelow uint64
 	// Interval is the longest regular time between two ticks.
 	Interval time.Duration
 }

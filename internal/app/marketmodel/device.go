@@ -304,8 +304,10 @@ func (l *Ledger) readingAppend(p *market.ReadingAppend) market.Code {
 		return market.ErrRevoked
 	case p.Seq != d.readingCount+1:
 		return market.ErrSequence
-	case d.readingCount > 0 && p.Time <= d.lastReadingAt ||
-		p.Time > satAdd(l.wallClockMS, l.currentParam(market.ReadingDrift)):
+	}
+	horizon := satAdd(max(l.wallClockMS, l.now), l.currentParam(market.ReadingDrift))
+	previousCounts := d.readingCount > 0 && (d.lastReadingAt <= horizon || !l.clocksWereSetBack)
+	if p.Time > horizon || previousCounts && p.Time <= d.lastReadingAt {
 		return market.ErrTimestamp
 	}
 	d.readingCount, d.lastReadingAt = p.Seq, p.Time

@@ -40,7 +40,8 @@ type Ledger struct {
 
 	appliedCount       uint64 // transactions and reads, including the current one
 	now                uint64 // ledger time in ms
-	wallClockMS        uint64 // ledger time plus the duration of all outages
+	wallClockMS        uint64 // the validators' time at the last tick
+	clocksWereSetBack  bool
 	possibleClockLagMS uint64 // how far ledger time may lag after the last tick, because of a slow validator clock
 	tickNumber         uint64
 	nextAccountNumber  uint64 // number of the next account to be opened

@@ -139,7 +139,8 @@ func (p *portal) Bounds(dst []protocols.Bound) []protocols.Bound {
 
 func (p *portal) observeClock() clockview.Observation {
 	c := p.Clock()
-	return clockview.Observation{Tick: c.Tick, Now: c.Wall(c.Now), Paused: c.Paused, Submitted: p.batcher.Added()}
+	allPauses := c.Paused + c.Rewound - c.Lead // as in market.LastTick
+	return clockview.Observation{Tick: c.Tick, Now: c.Wall(c.Now), Paused: allPauses, Submitted: p.batcher.Added()}
 }
 
 // Start implements protocols.Node.

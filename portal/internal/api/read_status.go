@@ -99,15 +99,15 @@ func (s *server) addStatusRoutes() {
 		x := overview{
 			Genesis: s.options.Genesis, Cluster: s.options.Cluster, Broker: s.options.Broker, Unproven: s.options.Unproven,
 		}
-		var maxAdvance uint64
+		var maxAdvance, lead uint64
 		s.ledger.View(func(v *ledger.View) {
 			x.Chain, x.Applied, x.Time, x.Paused = v.Chain(), v.Version(), v.Now(), v.Clock().Paused
-			x.Position, maxAdvance = v.Position(), v.MaxAdvance(market.Forever)
+			x.Position, maxAdvance, lead = v.Position(), v.MaxAdvance(market.Forever), v.Clock().Lead
 		})
 		x.ProvedAge = s.provedAgeMS()
 		now := s.options.Now()
 		if s.options.Origin != nil {
-			origin := s.options.Origin().Add(time.Duration(x.Paused) * time.Millisecond)
+			origin := s.options.Origin().Add((time.Duration(x.Paused) - time.Duration(lead)) * time.Millisecond)
 			x.Origin = origin.UTC().Format(time.RFC3339Nano)
 			behind := uint64(max(0, now.Sub(origin).Milliseconds()-int64(x.Time)))
 			x.Behind, x.Stalled = &behind, behind-min(behind, maxAdvance)

@@ -4,8 +4,8 @@ package ledger
 
 import "time"
 
-// Resync is the type of the event that follows a pause of ledger time. On this event, clients reload their state,
-// including the ledger time on which their timers are based.
+// Resync is the type of the event that follows a pause of ledger time, or a rewind of the validators' clocks. On this
+// event, clients reload their state, including the ledger time on which their timers are based.
 const Resync = "resync"
 
 // publishClock stores a copy of the ledger's clock record in l.clock. Methods that read this copy take no lock, so a
@@ -32,8 +32,9 @@ func (l *Ledger) Wall(ms uint64) uint64 { return l.clock.Load().Wall(ms) }
 // TimeAt estimates the ledger time from the wall-clock time that has elapsed since the cluster's origin. Unlike ledger
 // time, the estimate keeps running during an outage. It therefore jumps back at the first clock tick after the outage.
 func (l *Ledger) TimeAt(sinceOrigin time.Duration) uint64 {
-	wall := uint64(max(0, sinceOrigin.Milliseconds()))
-	return wall - min(wall, l.clock.Load().Paused)
+	c := l.clock.Load()
+	ms := uint64(max(0, sinceOrigin.Milliseconds())) + c.Lead
+	return ms - min(ms, c.Paused)
 }
 
 // Progress summarises the last trusted state for the event loop that submits transactions.
@@ -46,11 +47,13 @@ type Progress struct {
 }
 
 func (l *Ledger) publishProgress() {
-	if c := l.clock.Load(); !l.trust.suspended {
-		l.progress.Store(&Progress{
-			Tick: c.Tick, Reading: c.Wall(c.Now), Paused: c.Paused, AcceptsBundles: l.view.AcceptsBundles(),
-		})
+	if l.trust.suspended {
+		return
 	}
+	t := l.view.LastTick()
+	l.progress.Store(&Progress{
+		Tick: t.Tick, Reading: t.Reading, Paused: t.Paused, AcceptsBundles: l.view.AcceptsBundles(),
+	})
 }
 
 // Progress returns a summary of the last trusted state, without waiting for a block that is being executed. The result

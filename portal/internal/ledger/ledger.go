@@ -150,15 +150,15 @@ func (l *Ledger) execute(op []byte) {
 		s.SetCommittee(l.Committee(s.Version()))
 	}
 	h := eventRecorder{height: s.Version() + 1, feed: &l.events, incomes: &l.incomes}
-	watcher, paused := l.view.newIndexWatcher(&h), s.Clock().Paused
+	watcher, before := l.view.newIndexWatcher(&h), s.LastTick()
 	s.ApplyEach(op, l.verify, func(tx, result []byte) {
 		h.time, h.paidAmount = s.Now(), 0
 		l.addReceipt(tx, result, &h)
 		s.LastChanges(watcher)
 		l.view.timers.popDue(s.Now(), func(a timer) { l.view.fireTimer(a, &h) })
 		l.view.dropObsoleteTimers()
-		if now := s.Clock().Paused; now != paused {
-			paused = now
+		if t := s.LastTick(); t.Paused != before.Paused || t.Rewound != before.Rewound {
+			before = t
 			h.add(Event{Type: Resync})
 		}
 	})

@@ -98,7 +98,7 @@ func (s *server) serveOperator(w http.ResponseWriter, r *http.Request) {
 	case behind < -maxClockLag:
 		clock = healthFinding{"Ledger clock", formatDuration(-behind) + " ahead", "Set the clock of this machine, or those of the validators.", false}
 	}
-	if paused := milliseconds(s.ledger.Wall(now) - now); paused >= time.Second {
+	if paused := milliseconds(max(s.ledger.Wall(now), now) - now); paused >= time.Second {
 		clock.Meaning += " Outages have stopped it, and all deadlines, for " + formatDuration(paused) + " in total."
 	}
 	x.Findings = append(x.Findings,
