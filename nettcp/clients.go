@@ -105,9 +105,13 @@ func (h *Host) AddClients(spec ClientsSpec) error {
 	return nil
 }
 
-func (p *clientPool) start(boot protocols.Boot) {
-	p.loadTimer, boot.Shared = p.newLoadTimer(), make(map[any]any)
+// start starts the pool's event loop, which waits for awaitBoot and then starts the clients.
+func (p *clientPool) start(awaitBoot func() protocols.Boot) {
+	p.loadTimer = p.newLoadTimer()
 	p.lane.push(queueLocal, item{kind: itemCall, call: func() {
+		boot := awaitBoot()
+		boot.Shared = make(map[any]any)
+		p.lane.time = p.h.now()
 		for i, n := range p.nodes {
 			n.Start(p.wrappedEnvs[i], boot)
 		}

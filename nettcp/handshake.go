@@ -77,9 +77,12 @@ type hello struct {
 	// supportsFinalFrame and supportsBundles are true if the sender understands controlFinal and controlBundle,
 	// respectively. isReplacement is true if this connection replaces a connection that is still open.
 	supportsFinalFrame, isReplacement, supportsBundles bool
+	// receiverIncarnation is the highest incarnation among the executed requests of the receiver's clients. It follows
+	// the flag byte, and is omitted if it is 0.
+	receiverIncarnation uint32
 }
 
-// Bits of the flag byte at the end of a hello. Older releases omit that byte, which means that all flags are false.
+// Bits of the flag byte in a hello. Older releases omit that byte, which means that all flags are false.
 const (
 	flagSupportsFinalFrame = 1 << iota
 	flagIsReplacement
@@ -117,6 +120,9 @@ func (x *hello) append(dst []byte) []byte {
 		flags |= flagSupportsBundles
 	}
 	b = append(b, flags)
+	if x.receiverIncarnation != 0 {
+		b = binary.BigEndian.AppendUint32(b, x.receiverIncarnation)
+	}
 	dst = append(dst, helloMagic...)
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(b)))
 	return append(dst, b...)
@@ -157,6 +163,9 @@ func parseHello(b []byte) (x hello, err error) {
 	x.refusal = string(b[2 : 2+n])
 	if b = b[2+n:]; len(b) > 0 {
 		x.supportsFinalFrame, x.isReplacement, x.supportsBundles = b[0]&flagSupportsFinalFrame != 0, b[0]&flagIsReplacement != 0, b[0]&flagSupportsBundles != 0
+	}
+	if len(b) >= 1+4 {
+		x.receiverIncarnation = u32(b[1:])
 	}
 	return x, nil
 }
@@ -308,6 +317,7 @@ func (h *Host) dialHandshake(ctx context.Context, raw net.Conn, p *peer, class b
 	if err := h.onWatermarkReport(p.member, x.receiverWatermark); err != nil {
 		return fail(err)
 	}
+	h.onIncarnationReport(p, x.receiverIncarnation)
 	return t, &x, nil
 }
 
@@ -346,12 +356,16 @@ func (h *Host) acceptHandshake(raw net.Conn) (*conn, *peer, string) {
 	if why == "" {
 		why = h.checkClass(x.class, m)
 	}
+	var incarnation uint32
+	if why == "" {
+		incarnation, why = h.lastIncarnationOf(ctx, m)
+	}
 	var p *peer
 	if why == "" {
 		p, why = h.registerConn(m, &x)
 	}
 	answer := h.helloFor(p, x.class)
-	answer.refusal = why
+	answer.refusal, answer.receiverIncarnation = why, incarnation
 	if _, err := t.Write(answer.append(nil)); err != nil && why == "" {
 		why = err.Error()
 		h.unregisterConn(p, nil)

@@ -168,12 +168,14 @@ type Host struct {
 
 	watermarks watermarks
 	// the log position of a replica that manages its own log; nil if the host's log is used
-	nativeLogPosition atomic.Pointer[logPosition]
-	earlyWatermarks   map[protocols.NodeID]watermark // received before the replica started; guarded by logConfirmMu
-	watermarkReports  watermarkReports
-	replicaStarted    chan struct{} // closed when the replica has replayed its log and started
-	startingLaneCount atomic.Int32  // number of lanes that are still starting
-	logConfirmed      latch
+	nativeLogPosition    atomic.Pointer[logPosition]
+	earlyWatermarks      map[protocols.NodeID]watermark // received before the replica started; guarded by logConfirmMu
+	watermarkReports     watermarkReports
+	executedIncarnations executedIncarnations // on a replica
+	incarnationFloor     *incarnationFloor    // on a client process that connects to replicas
+	replicaStarted       chan struct{}        // closed when the replica has replayed its log and started
+	startingLaneCount    atomic.Int32         // number of lanes that are still starting
+	logConfirmed         latch
 	// prevents logConfirmed from being set while a peer's watermark is being checked
 	logConfirmMu sync.Mutex
 	// a peer has seen a position beyond the end of the local log; guarded by logConfirmMu
@@ -391,8 +393,9 @@ func (h *Host) Start() (err error) {
 		if err != nil {
 			return fmt.Errorf("nettcp: %w", err)
 		}
+		awaitBoot := h.confirmIncarnation(life)
 		for _, p := range h.clientPools {
-			p.start(life)
+			p.start(awaitBoot)
 		}
 	}
 	for _, a := range h.agents {
@@ -630,6 +633,8 @@ func (h *Host) onFailed(err error) {
 		text = "the stored data does not match this replica's configuration"
 	case errors.Is(err, errRecordsLost):
 		text = "this replica restarts as a node that lost its disk"
+	case errors.Is(err, errStaleIncarnation):
+		text = "the replicas ignore the requests of this process until it restarts"
 	}
 	h.logger.Error(text, "error", err)
 	if h.cfg.Failed != nil {

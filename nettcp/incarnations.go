@@ -71,7 +71,7 @@ func beginStoredIncarnation(dir string, now time.Time) (boot protocols.Boot, loc
 	default:
 		last, err := strconv.ParseUint(strings.TrimSpace(string(data)), 10, 32)
 		if err != nil || last == math.MaxUint32 {
-			return boot, lock, fmt.Errorf("%s contains %q, which is not a valid incarnation number; remove the file if the clock has not been set back since these clients last ran", path, data)
+			return boot, lock, fmt.Errorf("%s contains %q, which is not a valid incarnation number; remove the file", path, data)
 		}
 		boot.Incarnation = max(boot.Incarnation, uint32(last)+1)
 	}

@@ -80,6 +80,10 @@ type Config struct {
 	// and state transfer (package smr). It is called on the lane that executes requests, and may only read the
 	// application.
 	OnStateChange func(Application)
+	// OnIncarnation, if set, is called with the incarnation (see Boot) of a client's executed request, unless the
+	// client's previous request had the same one. It is also called for each request in an installed state (package
+	// smr). It is called on the lane that executes requests.
+	OnIncarnation func(client NodeID, incarnation uint32)
 	// SingleRelease declares that all nodes run this release, and that no other release has written their logs, as in a
 	// simulation. A protocol may then use features that otherwise require a minimum ClusterVersion.
 	SingleRelease bool

@@ -73,7 +73,7 @@ func innerConfig(c *protocols.Config, inner *protocols.Entry, app func() protoco
 	in := *c
 	in.Options = c.Options.Nested(optionPrefix(inner), inner.Options, values)
 	in.NewApplication, in.Readers, in.Keepers, in.Inherited, in.Journal = app, nil, nil, nil, nil
-	in.OnStateSize, in.OnStateChange = nil, nil
+	in.OnStateSize, in.OnStateChange, in.OnIncarnation = nil, nil, nil
 	return &in
 }
 

@@ -174,6 +174,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		return classifyError(err)
 	}
 	replicaConfig.OnStateSize = m.stateBytes.Store
+	replicaConfig.OnIncarnation = func(client protocols.NodeID, n uint32) { h.RecordIncarnation(client, n) }
 	m.divergence.installSelfTestTrigger(replicaConfig)
 	if journal != nil {
 		open, m.panics.enabled = append(open, journal), m.static.maxRulesVersion > 0

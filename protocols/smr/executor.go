@@ -27,8 +27,9 @@ type Executor struct {
 	blockTree        *merklePeak // Merkle tree of the current block
 	undo             []undoRecord
 	undoEnabled      bool
-	journal          protocols.Journal           // may be nil
-	onStateChange    func(protocols.Application) // may be nil
+	journal          protocols.Journal              // may be nil
+	onStateChange    func(protocols.Application)    // may be nil
+	onIncarnation    func(protocols.NodeID, uint32) // protocols.Config.OnIncarnation
 
 	// prechecked holds the signature results of the request being executed. verify caches the method value verifyApp,
 	// to avoid an allocation per request.
@@ -199,6 +200,7 @@ func (x *Executor) execute(r *protocols.Request, known *Prechecked) []byte {
 		reply = []byte(resultTooLong)
 	}
 	x.executedCount++
+	x.reportNewIncarnation(r.Key())
 	table := x.clients.record(r.Key(), x.executedCount, reply)
 	if x.undoEnabled {
 		u := &x.undo[len(x.undo)-1]

@@ -138,8 +138,9 @@ func (x *Executor) replaceBy(fresh *Executor) {
 	x.compaction.cancel()
 	x.CancelEnd()
 	fresh.size = sizeReport{onSize: x.size.onSize, meter: x.size.meter}
-	fresh.onStateChange = x.onStateChange
+	fresh.onStateChange, fresh.onIncarnation = x.onStateChange, x.onIncarnation
 	*x = *fresh
+	x.reportAllIncarnations()
 	x.stateChanged()
 	x.reportSize()
 }
@@ -196,5 +197,6 @@ func (x *Executor) decode(r stateReader) error {
 		return fmt.Errorf("snapshot: %d bytes after the state", r.Len())
 	}
 	x.app, x.clients, x.executedCount, x.blockTree, x.stateEpochRecord = app, clients, ordered, readPeaks(leaves, peaks), epoch
+	x.reportAllIncarnations()
 	return nil
 }

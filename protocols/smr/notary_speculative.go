@@ -76,6 +76,7 @@ func NewNotary(env protocols.Env, cfg *protocols.Config, changes *Changes, recor
 	n.exec = NewExecutor(env, cfg.NewApplication, 1, true, StateBlock(opt.Block, true))
 	n.exec.size.onSize = cfg.OnStateSize
 	n.exec.ReportState(cfg.OnStateChange)
+	n.exec.onIncarnation = cfg.OnIncarnation
 	n.exec.journal = cfg.Journal
 	if changes != nil {
 		n.exec.Follow(changes)

@@ -112,6 +112,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.exec = NewExecutor(env, x.cfg.NewApplication, x.opt.Window, true, x.opt.Block)
 	x.exec.size.onSize = x.cfg.OnStateSize
 	x.exec.ReportState(x.cfg.OnStateChange)
+	x.exec.onIncarnation = x.cfg.OnIncarnation
 	x.exec.journal = x.cfg.Journal
 	if x.cfg.Options.Has("client_timeout_max") {
 		x.progress.ClientMax = x.cfg.Options.Duration("client_timeout_max")

@@ -56,7 +56,14 @@ func dial(ctx context.Context, id *Identity, loops int, resend []Request) (_ *Co
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
-	host, err := cluster.NewClientHost(id.cluster, x, id.node, nettcp.Config{Logger: id.logger, Epochs: x.EpochExchange()})
+	running, stop := context.WithCancelCause(context.Background())
+	defer func() {
+		if err != nil {
+			stop(nil)
+		}
+	}()
+	cfg := nettcp.Config{Logger: id.logger, Epochs: x.EpochExchange(), Failed: stop}
+	host, err := cluster.NewClientHost(id.cluster, x, id.node, cfg)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
@@ -70,9 +77,8 @@ func dial(ctx context.Context, id *Identity, loops int, resend []Request) (_ *Co
 	} else if err != nil {
 		return nil, fmt.Errorf("cannot use the identity %s, whose directory must be writable: %w", id.Dir, err)
 	}
-	running, stop := context.WithCancel(context.Background())
 	c := &Conn{system: x, host: host, close: sync.OnceValue(func() error {
-		stop()
+		stop(nil)
 		ctx, cancel := context.WithTimeout(context.Background(), cluster.Stopping)
 		defer cancel()
 		return errors.Join(host.Stop(ctx), control.Close())
@@ -103,7 +109,14 @@ func dial(ctx context.Context, id *Identity, loops int, resend []Request) (_ *Co
 		return nil, err
 	}
 	go cluster.KeepCertificates(running, id.cluster, id.node, host, id.logger, nil)
-	if err := c.awaitReplicas(ctx); err != nil {
+	err = c.awaitReplicas(ctx)
+	if running.Err() != nil { // replicas that connected late have shown that the clients' timestamps are too low
+		if err := errors.Join(c.Close(), ctx.Err()); err != nil {
+			return nil, err
+		}
+		return dial(ctx, id, loops, resend)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return c, nil

@@ -36,7 +36,10 @@ func Clock(ctx context.Context, c ClockConfig) error {
 	if err != nil {
 		return err
 	}
-	host, err := cluster.NewClientHost(c.Cluster, x, c.Node, nettcp.Config{Logger: c.Logger, Epochs: x.EpochExchange()})
+	failed := make(chan error, 1)
+	host, err := cluster.NewClientHost(c.Cluster, x, c.Node, nettcp.Config{
+		Logger: c.Logger, Epochs: x.EpochExchange(), Failed: func(err error) { failed <- err },
+	})
 	if err != nil {
 		return err
 	}
@@ -58,11 +61,14 @@ func Clock(ctx context.Context, c ClockConfig) error {
 	if err := host.Start(); err != nil {
 		return err
 	}
-	<-ctx.Done()
+	select {
+	case <-ctx.Done():
+	case err = <-failed:
+	}
 	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), node.Stopping)
 	defer cancel()
 	if err := host.Stop(end); err != nil {
 		return fmt.Errorf("cannot close the connections: %w", err)
 	}
-	return nil
+	return err
 }

@@ -43,7 +43,8 @@ type Config struct {
 	// Clock makes this portal advance ledger time.
 	Clock  bool
 	Logger *slog.Logger
-	// Failed is called when the local ledger copy can no longer follow the cluster. The portal then exits.
+	// Failed is called when the local ledger copy can no longer follow the cluster, or when the replicas ignore the
+	// portal's requests. The portal then exits.
 	Failed func(error)
 	// MinTickPeriod, if set, returns the current lower bound on the time between clock ticks.
 	MinTickPeriod func() time.Duration
@@ -109,7 +110,9 @@ func New(c Config) (*Link, error) {
 	if c.Follow != nil {
 		return l, l.setUpFollowerUplink(&c)
 	}
-	cfg := nettcp.Config{Logger: c.Logger, Epochs: x.EpochExchange(), Observer: cluster.LogOversizedStates(c.Logger)}
+	cfg := nettcp.Config{
+		Logger: c.Logger, Epochs: x.EpochExchange(), Observer: cluster.LogOversizedStates(c.Logger), Failed: c.Failed,
+	}
 	if l.host, err = cluster.NewClientHost(c.Cluster, x, c.Node, cfg); err != nil {
 		return nil, err
 	}
