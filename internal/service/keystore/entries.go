@@ -55,23 +55,39 @@ func (s *Store) evictIfFull(now time.Time) (evicted bool, err error) {
 }
 
 // isExpired reports whether the oldest entry may be evicted. An entry that a wrong clock has dated in the future would
-// block all eviction until that date. The age of such an entry is therefore taken from the next entry that is not dated
-// in the future.
+// block all eviction until that date. Its age is therefore the sum of two parts:
+//   - The time from its date to that of the last entry that is also dated in the future. The same clock dated both.
+//   - The age of the next entry, or if there is none, the time since this process found the store in that state.
 func (s *Store) isExpired(oldest entry, now time.Time) (bool, error) {
-	at, q := oldest.finishedAt, &s.queues[entryQueue]
-	if at <= now.UnixNano() || s.expirySearchOffset < q.Start || s.expirySearchOffset == q.End {
-		s.expirySearchOffset = q.Start
+	at, q, search := oldest.finishedAt, &s.queues[entryQueue], &s.expirySearch
+	if at <= now.UnixNano() {
+		*search = expirySearch{}
+		return now.Sub(time.Unix(0, at)) >= s.config.Retention, nil
 	}
-	for i := 0; at > now.UnixNano() && s.expirySearchOffset < q.End && i < maxSearchedEntries; i++ {
-		e, data, err := s.entryAt(s.expirySearchOffset)
+	if search.offset < q.Start || search.lastFutureDate <= now.UnixNano() {
+		*search = expirySearch{offset: q.Start, lastFutureDate: at, beganAt: now}
+	}
+	age := now.Sub(search.beganAt)
+	for i := 0; search.offset < q.End && i < maxSearchedEntries; i++ {
+		e, data, err := s.entryAt(search.offset)
 		if err != nil {
 			return false, err
 		}
-		if at = e.finishedAt; at > now.UnixNano() {
-			s.expirySearchOffset += uint64(len(data))
+		if e.finishedAt <= now.UnixNano() {
+			age = now.Sub(time.Unix(0, e.finishedAt))
+			break
 		}
+		search.offset += uint64(len(data))
+		search.lastFutureDate = e.finishedAt
 	}
-	return now.Sub(time.Unix(0, at)) >= s.config.Retention, nil
+	return age >= s.config.Retention-max(time.Duration(search.lastFutureDate-at), 0), nil
+}
+
+// expirySearch is the progress of isExpired through entries that are dated in the future.
+type expirySearch struct {
+	offset         uint64 // of the next entry to read
+	lastFutureDate int64
+	beganAt        time.Time
 }
 
 // evictBefore evicts all entries before an offset. Recovery uses it to replay evictions.

@@ -61,13 +61,13 @@ type Store struct {
 	syncDone                      sync.Cond
 
 	// mu is never held during a write or a sync.
-	mu                 sync.Mutex
-	failure            error
-	queues             [queueCount]queue
-	index              index
-	pending            map[protocols.RequestKey]*Request
-	pendingDigests     map[string][32]byte
-	expirySearchOffset uint64 // offset at which isExpired resumes its search
+	mu             sync.Mutex
+	failure        error
+	queues         [queueCount]queue
+	index          index
+	pending        map[protocols.RequestKey]*Request
+	pendingDigests map[string][32]byte
+	expirySearch   expirySearch
 }
 
 // Get returns the record of a key, or nil if the key is unknown. It does not wait for a sync.

@@ -87,6 +87,24 @@ func TestKeyFromTheFutureDoesNotBlockEviction(t *testing.T) {
 	require.NotNil(t, get(t, s, uuid(1)))
 }
 
+func TestStoreThatWasFilledWhileTheClockWasAheadKeepsEvicting(t *testing.T) {
+	future := baseTime.AddDate(10, 0, 0)
+	for name, row := range map[string]struct{ span, wait time.Duration }{
+		"older than the retention": {span: time.Hour},
+		"younger":                  {span: 20 * time.Minute, wait: 40 * time.Minute},
+	} {
+		s, _ := smallStore(t, 5000)
+		require.NoError(t, execute(s, newRequest(0, 1), 3000, future))
+		require.NoError(t, execute(s, newRequest(1, 1), 3000, future.Add(row.span)))
+		if row.wait > 0 {
+			require.ErrorIs(t, s.MakeRoom(baseTime), ErrFull, name)
+			require.ErrorIs(t, s.MakeRoom(baseTime.Add(row.wait-1)), ErrFull, name)
+		}
+		require.NoError(t, s.MakeRoom(baseTime.Add(row.wait)), name)
+		require.NotNil(t, get(t, s, uuid(1)), name)
+	}
+}
+
 func TestDefaultLimitHoldsADayAt50RequestsPerSecond(t *testing.T) {
 	s, _ := smallStore(t, DefaultMiB<<20)
 	require.NoError(t, execute(s, newRequest(0, 1<<20), 200, baseTime))
