@@ -58,10 +58,15 @@ func (x *simulation) newWorkload() (*workloads.Workload, error) {
 	if x.federatedLedger != nil {
 		newWorkload = x.federatedLedger.NewWorkload
 	}
+	var amendGenesis func(*ledger.Genesis)
+	if checksLedgerTime(s) {
+		amendGenesis = pauseDuringOutages
+	}
 	return newWorkload(spec, workloads.Env{
 		Scheme: x.scheme, Chain: marketChainID, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Rules: ledger.MaxRules(),
-		CopyGenesis: spec.Gateways.Portals, // the application that replays the agreed order still hashes its own state
+		CopyGenesis:  spec.Gateways.Portals, // the application that replays the agreed order still hashes its own state
+		AmendGenesis: amendGenesis,
 	})
 }
 

@@ -158,6 +158,10 @@ func (x *simulation) build(r *Simulator) error {
 	if x.market != nil {
 		observers = append(observers, x.market)
 	}
+	ledgerTime := newLedgerTimeChecker(x)
+	if ledgerTime != nil {
+		observers = append(observers, ledgerTime)
+	}
 	if x.sessions != nil {
 		observers = append(observers, x.sessions.model)
 	}
@@ -182,6 +186,9 @@ func (x *simulation) build(r *Simulator) error {
 		Primary: func() protocols.NodeID { return x.progress.primary },
 		Process: x.newProcessLoad, OnMutant: x.mutants.onMutant,
 		Ordered: func(client protocols.NodeID, op []byte) { x.checkers.history.Beside(x.Sim.Now(), client, op) },
+	}
+	if ledgerTime != nil {
+		crew.OnStateChange = ledgerTime.onStateChange
 	}
 	if x.market != nil {
 		crew.Collector = func(inner protocols.Client, id protocols.NodeID) protocols.Client {

@@ -57,6 +57,9 @@ func (sp *Space) Draw(seed int64) Schedule {
 	if st.Name == devicesStrategy {
 		return sp.drawDevicesSchedule(seed, st)
 	}
+	if st.Name == clocksStrategy {
+		return sp.drawClocksSchedule(seed, st)
+	}
 	if st.Name == backstopStrategy {
 		return sp.drawBackstopSchedule(seed, st)
 	}

@@ -142,6 +142,10 @@ var strategies = []Strategy{
 		Name: backstopStrategy, weight: 10, seedPeriod: 200, seedOffset: 100,
 		Doc: "a closed loop with hundreds of clients per process, and leaders that slow down at any pace",
 	},
+	{
+		Name: clocksStrategy, weight: 10, seedPeriod: 200, seedOffset: 150,
+		Doc: "any clocks step by up to ten years, also back and forth, and the marketplace's time must run again afterwards",
+	},
 	{Name: Throughput, Doc: "default options and a steady load: after faults, or with Byzantine replicas that do not lead, the declared share of the fault-free rate is reached", weight: 10, checksThroughput: true, seedPeriod: throughputSeedPeriod},
 }
 

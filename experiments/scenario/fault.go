@@ -38,7 +38,7 @@ type Fault struct {
 	Duplicate strict.PPM      `key:"duplicate" max:"1000000" doc:"fraction of messages delivered twice"`
 	Corrupt   strict.PPM      `key:"corrupt" max:"1000000" doc:"fraction of messages that arrive corrupted and fail authentication"`
 	Slowdown  int             `key:"slowdown" min:"0" max:"1000" doc:"CPU times multiplied by this"`
-	Offset    strict.Duration `key:"offset" min:"-86400000000000" doc:"step of the wall clock, may be negative"`
+	Offset    strict.Duration `key:"offset" min:"-315576000000000000" doc:"step of the wall clock, may be negative"`
 	Drift     strict.PPM      `key:"drift" min:"-500000" max:"500000" doc:"rate error of the wall clock, may be negative"`
 	Reorder   strict.PPM      `key:"reorder" later:"1" max:"1000000" doc:"fraction of messages held back past later ones"`
 	Rate      strict.BitRate  `key:"rate" later:"1" min:"1" doc:"bit rate of each sender on all these paths together"`
