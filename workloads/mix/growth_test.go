@@ -13,6 +13,7 @@ import (
 	"github.com/edgebft/edgebft/internal/app/marketmodel"
 	"github.com/edgebft/edgebft/internal/app/usage"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/internal/measure/lifetime"
 	"github.com/edgebft/edgebft/workloads/arrival"
 	"github.com/edgebft/edgebft/workloads/load"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -26,6 +27,9 @@ type siteLife struct {
 	budget        uint64
 	duration      time.Duration
 	comparesModel bool
+	params        []market.GenesisParam
+	// acceptedByType, if set, counts the accepted transactions.
+	acceptedByType map[market.Type]float64
 }
 
 func liveHeapBytes() uint64 {
@@ -41,7 +45,7 @@ func (c siteLife) run(t *testing.T) (reports []usage.Report, heaps []uint64) {
 		Weights:      Weights{Auction: 30, Service: 25, Channel: 25, Transfer: 10},
 		BondPermille: 400, DefaultPermille: 200, UnrevealedPermille: 20, FailPermille: 50, Services: 16, EpochTicks: 10,
 		Clients: 16, Devices: c.devices, Tick: c.tick, Rate: c.rate,
-		Params: []market.GenesisParam{{Key: market.StateBudget, Value: c.budget}},
+		Params: append([]market.GenesisParam{{Key: market.StateBudget, Value: c.budget}}, c.params...),
 	}
 	cluster := testCluster()
 	cluster.Rules = market.MaxRules()
@@ -55,6 +59,11 @@ func (c siteLife) run(t *testing.T) (reports []usage.Report, heaps []uint64) {
 	model, codes := marketmodel.New(s.world.Genesis()), make(map[market.Code]int)
 	s.onApplied = func(op, result []byte) {
 		codes[market.CodeOf(result)]++
+		if c.acceptedByType != nil && market.CodeOf(result) == market.OK {
+			tx, _, err := market.DecodeTx(op)
+			require.NoError(t, err)
+			c.acceptedByType[tx.Type]++
+		}
 		s.samples = s.samples[:0]
 		now := time.Duration(s.state.Now()) * time.Millisecond
 		if c.comparesModel {
@@ -94,10 +103,35 @@ func (c siteLife) requireLevel(t *testing.T) {
 	}
 }
 
+func TestBudgetBelowTheInitialStateIsRefused(t *testing.T) {
+	cluster := testCluster()
+	cluster.Rules = market.MaxRules()
+	_, err := NewWorld(Config{
+		Weights: Weights{Transfer: 1}, Clients: 16, Devices: 4000, Tick: time.Second,
+		Params: []market.GenesisParam{{Key: market.StateBudget, Value: 1 << 20}},
+	}, cluster, modelledScheme())
+	require.ErrorContains(t, err, "but state_budget is 1048576")
+}
+
 const day = 24 * time.Hour
 
 func TestStateLevelsOff(t *testing.T) {
 	siteLife{devices: 20, rate: arrival.PerSecond, tick: 10 * time.Second, budget: 4 << 20, duration: day}.requireLevel(t)
+}
+
+// The advice's size per verdict was measured at twenty times this rate. Grants are short, so that only services
+// accumulate.
+func TestAdvicePredictsTheServicesThatHoldSlashedStake(t *testing.T) {
+	c := siteLife{
+		devices: 20, rate: arrival.PerSecond / 2, tick: 10 * time.Second, budget: 64 << 20, duration: 20 * time.Hour,
+		params:         []market.GenesisParam{{Key: market.GrantTerm, Value: 600_000}},
+		acceptedByType: make(map[market.Type]float64),
+	}
+	reports, _ := c.run(t)
+	verdicts := c.acceptedByType[market.TypeVerdictFinalize] + c.acceptedByType[market.TypeSampleReport]
+	holds := lifetime.Holds{VerdictsPerS: verdicts / c.duration.Seconds()}
+	current := func(r usage.Report) float64 { return float64(r.Used - r.History) }
+	require.InEpsilon(t, current(reports[9])-current(reports[0]), float64(holds.Bytes(c.duration*9/10)), 0.25)
 }
 
 func TestStateLevelsOffForAWeek(t *testing.T) {

@@ -29,7 +29,7 @@ type Cluster struct {
 	CopyGenesis bool
 	// Seed returns the seed of a replica's application key.
 	Seed func(replica int) [32]byte
-	// AmendGenesis, if set, may append accounts to the genesis before its state is built.
+	// AmendGenesis, if set, may append accounts to the genesis, or change its parameters, before its state is built.
 	AmendGenesis func(*market.Genesis)
 }
 
@@ -189,7 +189,21 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 	if err != nil {
 		return nil, fmt.Errorf("mix: %w", err)
 	}
-	return w, nil
+	return w, w.checkBudget()
+}
+
+// checkBudget returns an error if the initial state alone fills the budget, so that the ledger would reject the load.
+func (w *World) checkBudget() error {
+	budget := w.cfg.param(market.StateBudget)
+	if budget == 0 {
+		return nil
+	}
+	r := w.Application().(*market.State).StateUsage()
+	if current := r.Used - r.History; current >= budget {
+		return fmt.Errorf("mix: the initial state takes %d bytes, but state_budget is %d; raise the budget, "+
+			"or use fewer users and devices", current, budget)
+	}
+	return nil
 }
 
 // Application returns a marketplace at the world's genesis.

@@ -28,7 +28,8 @@ func (l *Lifetime) Describe() string {
 	const indent = "\n         "
 	text := "disk     " + strings.Join(l.Card.Describe(), indent) + "\n"
 	if l.History != nil {
-		text = "memory   " + strings.Replace(l.History.Describe(), ", which", ","+indent+"which", 1) + "\n" + text
+		wrap := strings.NewReplacer(", which", ","+indent+"which", ", if", ","+indent+"if")
+		text = "memory   " + wrap.Replace(l.History.Describe()) + "\n" + text
 	}
 	return text
 }
@@ -41,18 +42,20 @@ func historyOf(r *result.Result) *lifetime.History {
 	if r.Storage == nil || r.Storage.State == nil {
 		return nil
 	}
-	others := r.Committed
+	counts := make(map[string]float64)
 	for _, o := range r.Outcomes {
-		if o.Name == "devices_registered" {
-			others -= o.Count
-		}
+		counts[o.Name] = float64(o.Count)
 	}
+	// runsPerS converts a total of the run into a rate of the site.
+	runsPerS := r.OfferedTPS.Float() / max(float64(r.Committed)-counts["devices_registered"], 1)
 	state := r.Storage.State
-	perTransaction := state.HistoryBytesPerReq.Float() * float64(r.Committed) / float64(max(others, 1))
 	return new(lifetime.State{
 		Usage:            usage.Report{Used: uint64(state.Bytes), History: uint64(state.HistoryBytes)},
 		MissingDevices:   max(r.Clients-scenario.Default().Workload.Keys, 0),
-		HistoryBytesPerS: int64(perTransaction * r.OfferedTPS.Float()),
+		HistoryBytesPerS: int64(state.HistoryBytesPerReq.Float() * float64(r.Committed) * runsPerS),
+		Holds: lifetime.Holds{
+			SalesPerS: counts["auctions_settled"] * runsPerS, VerdictsPerS: counts["verdicts"] * runsPerS, Devices: r.Clients,
+		},
 	}.Fit())
 }
 

@@ -90,8 +90,12 @@ func (x siteRow) lifetimeMarkdown(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	board := fmt.Sprint(l.History.BoardGB)
+	if term := l.History.MaxTermS; term > 0 {
+		board += fmt.Sprintf(", with terms of %d h", term/3600)
+	}
 	fields := []string{
-		x.title, display.Decimals(float64(x.Asked), 0), fmt.Sprint(l.History.BoardGB),
+		x.title, display.Decimals(float64(x.Asked), 0), board,
 		display.Decimals(float64(l.History.ReachS)/60, 0), display.Decimals(float64(l.Card.BytesPerDay)/1e9, 1), "-",
 	}
 	if paced := l.Card.PacedBytesPerDay; paced > 0 {

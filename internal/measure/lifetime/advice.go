@@ -40,6 +40,7 @@ type State struct {
 	MissingDevices int
 	// HistoryBytesPerS is the growth of the closed objects.
 	HistoryBytesPerS int64
+	Holds            Holds
 }
 
 // History is how much history fits on the smallest board that holds a site's state.
@@ -48,21 +49,34 @@ type History struct {
 	BoardGB     int   `json:"board_gb"`
 	BudgetBytes int64 `json:"budget_bytes"`
 	ReachS      int64 `json:"reach_s"`
+	// MaxTermS, if set, limits the ledger's parameters grant_term_ms and t_unbond_ms, whose defaults are too long.
+	MaxTermS int64 `json:"max_term_s,omitempty"`
 }
 
 // Fit returns the smallest board on which the history reaches back for the ledger's minimum retention. On a smaller
-// board, the ledger could not prune in time, and would refuse transactions.
+// board, the ledger could not prune in time, and would refuse transactions. If no board suffices with the default
+// terms, Fit shortens them on the largest board.
 func (s State) Fit() History {
-	fixed := int64(s.Usage.Used-s.Usage.History) + int64(s.MissingDevices)*deviceBytes
 	for board := smallestBoardGB; board <= LargestBoardGB; board *= 2 {
-		h := History{BoardGB: board, BudgetBytes: defaultBudgetBytes * int64(board) / smallestBoardGB}
-		room := h.BudgetBytes*prunePercent/100 - fixed
-		h.ReachS = min(room/max(s.HistoryBytesPerS, 1), int64(fullRetention/time.Second))
-		if h.ReachS >= int64(minReach/time.Second) {
+		if h, fits := s.fitOn(board, defaultGrantTerm); fits {
+			return h
+		}
+	}
+	for _, term := range shortenedTerms {
+		if h, fits := s.fitOn(LargestBoardGB, term); fits {
+			h.MaxTermS = int64(term / time.Second)
 			return h
 		}
 	}
 	return History{}
+}
+
+func (s State) fitOn(boardGB int, maxTerm time.Duration) (h History, fits bool) {
+	h = History{BoardGB: boardGB, BudgetBytes: defaultBudgetBytes * int64(boardGB) / smallestBoardGB}
+	fixed := int64(s.Usage.Used-s.Usage.History) + int64(s.MissingDevices)*deviceBytes + s.Holds.Bytes(maxTerm)
+	room := h.BudgetBytes*prunePercent/100 - fixed
+	h.ReachS = min(room/max(s.HistoryBytesPerS, 1), int64(fullRetention/time.Second))
+	return h, h.ReachS >= int64(minReach/time.Second)
 }
 
 // Describe states the result in a sentence.
@@ -74,8 +88,12 @@ func (h History) Describe() string {
 	case smallestBoardGB:
 		return fmt.Sprintf("boards with %d GB keep %s of history", h.BoardGB, reach)
 	}
-	return fmt.Sprintf("needs boards with %d GB and a state_budget of %d MiB, which keep %s of history",
+	text := fmt.Sprintf("needs boards with %d GB and a state_budget of %d MiB, which keep %s of history",
 		h.BoardGB, h.BudgetBytes>>20, reach)
+	if h.MaxTermS > 0 {
+		text += fmt.Sprintf(", if grant_term_ms and t_unbond_ms are at most %d (%d h)", h.MaxTermS*1000, h.MaxTermS/3600)
+	}
+	return text
 }
 
 func formatReach(d time.Duration) string {

@@ -24,6 +24,14 @@ func TestFitChoosesTheSmallestBoard(t *testing.T) {
 		"4 GB and a state_budget of 400 MiB":          {Usage: ledger, HistoryBytesPerS: mib/8 + 1},
 		"8 GB and a state_budget of 800 MiB":          {Usage: ledger, MissingDevices: 400 * mib / deviceBytes},
 		"the state outgrows boards with 8 GB":         {Usage: ledger, HistoryBytesPerS: mib},
+
+		"2 GB keep 101 minutes of history": {
+			Usage: ledger, HistoryBytesPerS: mib / 60, Holds: Holds{SalesPerS: 3, Devices: 1000},
+		},
+		"needs boards with 4 GB": {Usage: ledger, HistoryBytesPerS: mib / 60, Holds: Holds{VerdictsPerS: 16}},
+		"if grant_term_ms and t_unbond_ms are at most 21600000 (6 h)": {
+			Usage: ledger, HistoryBytesPerS: mib / 60, Holds: Holds{VerdictsPerS: 160},
+		},
 	} {
 		require.Contains(t, s.Fit().Describe(), want)
 	}
@@ -65,4 +73,6 @@ func TestLimitsAreThoseOfANewMarketplace(t *testing.T) {
 	require.EqualValues(t, defaultBudgetBytes, file.Params[market.StateBudget.String()])
 	require.EqualValues(t, minRetention.Milliseconds(), market.MinRetain.Default())
 	require.EqualValues(t, fullRetention.Milliseconds(), market.TRetain.Default())
+	require.EqualValues(t, defaultGrantTerm.Milliseconds(), market.GrantTerm.Default())
+	require.EqualValues(t, defaultUnbonding.Milliseconds(), market.TUnbond.Default())
 }
