@@ -264,9 +264,9 @@ func TestGatewayIsReadyOnlyWhileTheClusterCommits(t *testing.T) {
 		testenv.Eventually(t, "the metrics show the waiting request", func() bool {
 			return strings.Contains(g.send("GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n"), "edgebft_gateway_ready 0")
 		})
-		status, err := c.command("cluster status --check").CombinedOutput()
-		require.Error(t, err)
-		require.Regexp(t, `gateway clients-\d at \S+ is not ready: this gateway could not commit`, string(status))
+		status := c.command("cluster status --check")
+		require.Error(t, status.Run())
+		require.Regexp(t, `gateway clients-\d at \S+ is not ready: this gateway could not commit`, fmt.Sprint(status.Stderr))
 		c.run("cluster fault heal")
 		await("200 ")
 	})

@@ -29,7 +29,8 @@ var behaviourPreservingFlags = []string{
 // rewordedDefaults maps a flag to the current description of its computed default. It lists the flags for which only
 // the wording has changed since a release.
 var rewordedDefaults = map[string]string{
-	"cluster uninstall --hosts": "those of all current members, portals, gateways and followers",
+	"cluster predict --duration": "enough for 6,000 transactions, but 30s to 10m",
+	"cluster uninstall --hosts":  "those of all current members, portals, gateways and followers",
 }
 
 // defaultRowPattern is a row of the table "Changed defaults": command and flag, released default, current default.
