@@ -144,6 +144,9 @@ func TestCollectorOmitsAHighReadingFromARewind(t *testing.T) {
 		c.reports = append(c.reports, &Report{Replica: replica, Time: ms})
 	}
 	require.Equal(t, []Report{*c.reports[1], *c.reports[2], *c.reports[3]}, c.selectQuorum())
+
+	c.reports[3].Time = 61_000
+	require.Len(t, c.selectQuorum(), 2, "a low reading would be the minimum, so the collector waits for another")
 }
 
 func TestStandbyDatesReadingsAfterARewind(t *testing.T) {

@@ -394,27 +394,36 @@ func (c *Collector) tryYieldTick(wasActive bool) bool {
 
 // selectQuorum returns up to a quorum of readings, in ascending order of replica. It normally takes the lowest-numbered
 // replicas. It takes the highest readings instead if an earlier selection did not advance time or exceeded MaxSpread.
-// If a quorum of clocks has been set back, it ignores the other clocks, because a rewind must contain no high reading.
 func (c *Collector) selectQuorum() []Report {
-	var reports, low []Report
-	for _, r := range c.reports {
-		if r == nil {
-			continue
-		}
-		reports = append(reports, *r)
-		if isSetBack(r.Time, c.ledgerTimeMS) {
-			low = append(low, *r)
-		}
-	}
-	if len(low) >= c.cfg.Quorum {
-		reports = low
-	}
+	reports := c.usableReports()
 	if c.timeNotAdvanced || c.spreadExceeded {
 		sort.SliceStable(reports, func(i, j int) bool { return reports[i].Time > reports[j].Time })
 	}
 	reports = reports[:min(len(reports), c.cfg.Quorum)]
 	sort.Slice(reports, func(i, j int) bool { return reports[i].Replica < reports[j].Replica })
 	return reports
+}
+
+// usableReports returns the readings that can make a successful tick, in ascending order of replica. A rewind must
+// contain only clocks that have been set back. Any other tick fails if such a clock determines its time.
+func (c *Collector) usableReports() []Report {
+	var advancing, low []Report
+	for _, r := range c.reports {
+		if r == nil {
+			continue
+		}
+		if isSetBack(r.Time, c.ledgerTimeMS) {
+			low = append(low, *r)
+			if len(low) > c.cfg.Median {
+				continue
+			}
+		}
+		advancing = append(advancing, *r)
+	}
+	if len(low) >= c.cfg.Quorum {
+		return low
+	}
+	return advancing
 }
 
 // isSetBack reports whether a reading is further below an earlier reading than the skew of correct clocks can explain.
