@@ -15,7 +15,8 @@ import (
 
 // Test for these errors with errors.Is.
 var (
-	// ErrClosed means that Close was called.
+	// ErrClosed means that Close was called. Rarely, a Client closes itself and logs why: replicas that connected late
+	// have shown that its request timestamps are too low. Dial again in that case.
 	ErrClosed = clusterclient.ErrClosed
 	// ErrIdentityInUse means that another Client, a gateway or "edgebft load" has locked the identity's directory.
 	ErrIdentityInUse = clusterclient.ErrIdentityInUse

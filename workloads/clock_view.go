@@ -24,26 +24,23 @@ func (a Agent) Attach(replica *protocols.Config) {
 // publishLastTick finds the marketplace in app, and stores the marketplace's last tick in view if that tick has
 // changed.
 func publishLastTick(view *clockview.View, app protocols.Application) {
-	switch app := app.(type) {
-	case interface{ LastTick() market.LastTick }:
-		t := app.LastTick()
-		p := clockview.Position{
-			Tick: t.Tick, Reading: t.Reading, Paused: t.Paused, Rewound: t.Rewound, RewindBelow: t.RewindBelow,
-		}
-		if old := view.Load(); old != nil {
-			p.Interval = old.Interval
-			if p == *old {
-				return
-			}
-		}
-		if s, ok := app.(interface{ Param(market.Param) uint64 }); ok {
-			ms := s.Param(market.TickPeriod) + min(s.Param(market.IdleTickMS), math.MaxUint32)
-			p.Interval = time.Duration(ms) * time.Millisecond
-		}
-		view.Store(p)
-	case wrapper.Wrapper:
-		publishLastTick(view, app.Inner())
-	case interface{ Unwrap() protocols.Application }:
-		publishLastTick(view, app.Unwrap())
+	ledger, ok := wrapper.Find[interface{ LastTick() market.LastTick }](app)
+	if !ok {
+		return
 	}
+	t := ledger.LastTick()
+	p := clockview.Position{
+		Tick: t.Tick, Reading: t.Reading, Paused: t.Paused, Rewound: t.Rewound, RewindBelow: t.RewindBelow,
+	}
+	if old := view.Load(); old != nil {
+		p.Interval = old.Interval
+		if p == *old {
+			return
+		}
+	}
+	if s, ok := ledger.(interface{ Param(market.Param) uint64 }); ok {
+		ms := s.Param(market.TickPeriod) + min(s.Param(market.IdleTickMS), math.MaxUint32)
+		p.Interval = time.Duration(ms) * time.Millisecond
+	}
+	view.Store(p)
 }

@@ -127,17 +127,11 @@ func (c *ledgerTimeChecker) onStateChange(replica protocols.NodeID, app protocol
 	if !c.x.Correct(replica) || c.x.Sim.Now() > c.observedFrom.Add(clockObservation) {
 		return
 	}
-	switch app := app.(type) {
-	case interface{ LastTick() ledger.LastTick }:
-		c.onLastTick(app.LastTick())
-	case wrapper.Wrapper:
-		c.onStateChange(replica, app.Inner())
-	case interface{ Unwrap() protocols.Application }:
-		c.onStateChange(replica, app.Unwrap())
+	state, ok := wrapper.Find[interface{ LastTick() ledger.LastTick }](app)
+	if !ok {
+		return
 	}
-}
-
-func (c *ledgerTimeChecker) onLastTick(t ledger.LastTick) {
+	t := state.LastTick()
 	if now := time.Duration(t.Reading+t.Rewound-t.Paused) * time.Millisecond; now > c.last {
 		c.last, c.reading = now, time.Duration(t.Reading)*time.Millisecond
 	}

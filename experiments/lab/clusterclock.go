@@ -20,7 +20,8 @@ import (
 const maxClockOffset = 10 * time.Second
 
 // stoppedFor returns for how long ledger time has stood still, or 0 if it advances. It advances if more than f replicas
-// have seen a recent tick, so that no single replica can hide a stop by restarting, by replaying its log or by lying.
+// have seen a recent tick, so that no single replica can hide a stop by restarting, by replaying its log or by being
+// Byzantine.
 func stoppedFor(members []deploy.Status, f int) time.Duration {
 	var stops []time.Duration
 	advancing := 0

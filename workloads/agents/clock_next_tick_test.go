@@ -145,7 +145,10 @@ func TestCollectorOmitsAHighReadingFromARewind(t *testing.T) {
 	}
 	require.Equal(t, []Report{*c.reports[1], *c.reports[2], *c.reports[3]}, c.selectQuorum())
 
-	c.reports[3].Time = 61_000
+	c.reports[0].Time = 50_000
+	require.Equal(t, []Report{*c.reports[1], *c.reports[2], *c.reports[3]}, c.selectQuorum())
+
+	c.reports[0].Time, c.reports[3].Time = 61_000, 61_000
 	require.Len(t, c.selectQuorum(), 2, "a low reading would be the minimum, so the collector waits for another")
 }
 

@@ -3,6 +3,7 @@
 package agents
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -404,8 +405,8 @@ func (c *Collector) selectQuorum() []Report {
 	return reports
 }
 
-// usableReports returns the readings that can make a successful tick, in ascending order of replica. A rewind must
-// contain only clocks that have been set back. Any other tick fails if such a clock determines its time.
+// usableReports returns the readings that can make a successful tick. A rewind must contain only clocks that have been
+// set back. Any other tick fails if such a clock determines its time.
 func (c *Collector) usableReports() []Report {
 	var advancing, low []Report
 	for _, r := range c.reports {
@@ -420,10 +421,14 @@ func (c *Collector) usableReports() []Report {
 		}
 		advancing = append(advancing, *r)
 	}
-	if len(low) >= c.cfg.Quorum {
-		return low
+	switch {
+	case len(low) < c.cfg.Quorum:
+		return advancing
+	case c.timeNotAdvanced: // Ledger.Answer may overstate the last reading, so that a Byzantine high reading looks low
+		slices.SortStableFunc(low, func(a, b Report) int { return cmp.Compare(a.Time, b.Time) })
+		return low[:c.cfg.Quorum]
 	}
-	return advancing
+	return low
 }
 
 // isSetBack reports whether a reading is further below an earlier reading than the skew of correct clocks can explain.

@@ -52,12 +52,11 @@ func (s *State) clockTick(p *ClockTick) Code {
 		reading, lag = times[0], times[s.maxFaulty()]-times[0]
 	}
 	if times[len(times)-1] < s.rewindBelow() {
-		c := s.clock.mut(0)
-		c.rewind(reading)
-		c.Tick = s.tx.Nonce
+		s.rewind(reading)
+		s.clock.mut(0).Tick = s.tx.Nonce
 		return OK
 	}
-	if reading <= s.clock.get(0).wallTimeMS() {
+	if reading <= s.wallTimeMS() {
 		return ErrClockNotAhead
 	}
 	s.advanceClock(reading, lag, p.IdleMS)

@@ -91,6 +91,9 @@ func checkBasicRows(s *State) error {
 	if err := c.checkPauses(); err != nil {
 		return err
 	}
+	if err := s.checkLead(); err != nil {
+		return err
+	}
 	if s.expiryEntries.get(expiryKey{c.EpochAt, ExpireBeaconEpoch, ID{}}) == nil {
 		return fmt.Errorf("deadlines: the beacon epoch ending at %d is not in the queue", c.EpochAt)
 	}

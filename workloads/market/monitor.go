@@ -59,7 +59,7 @@ func (m *Monitor) After(s *State) error {
 func (m *Monitor) capture(s *State) {
 	c := s.clock.get(0)
 	*m = Monitor{
-		hasCaptured: true, now: c.Now, tick: c.Tick, pausedMS: s.LastTick().Paused, rewoundMS: c.Rewound,
+		hasCaptured: true, now: c.Now, tick: c.Tick, pausedMS: s.LastTick().Paused, rewoundMS: s.rewinds().total,
 		treasury: s.Pot(Kitty), fees: s.Pot(Fees),
 		accounts: make(map[uint64]Account, len(s.accounts.rows)), channels: make(map[ID]Channel, len(s.channels.rows)),
 		auctions: make(map[ID]Auction, len(s.auctions.rows)), grantEnds: make(map[partyKey]uint64, len(s.grants.rows)),

@@ -24,7 +24,8 @@ type PauseHistory struct {
 const maxPauses = 32
 
 // Wall converts a ledger time to the validators' wall-clock time, in ms since the cluster's origin. For a future time,
-// it assumes that there is no further pause.
+// it assumes that there is no further pause. While the validators' clocks are behind ledger time, the result is too
+// late by LastTick.Lead.
 //
 // The history holds 32 pauses. When it overflows, the shortest pause is merged into the preceding pause. For a time
 // between these two pauses, the result is then too late by the length of the removed pause.
@@ -35,27 +36,33 @@ func (v *Clock) Wall(ms uint64) uint64 {
 			wall = addSat(wall, p.MS)
 		}
 	}
-	return wall - min(wall, v.Lead)
+	return wall
 }
 
 // wallTimeMS returns the validators' wall-clock time at the last tick.
-func (v *Clock) wallTimeMS() uint64 { return v.Now + v.Paused - v.Lead }
+func (s *State) wallTimeMS() uint64 {
+	c := s.clock.get(0)
+	return c.Now + c.Paused - s.rewinds().lead
+}
 
 // LastTick describes a ledger's last tick.
 type LastTick struct {
 	// Tick is the tick's number, and Reading is the validators' time at that tick. Paused is the sum of all pauses.
 	// Unlike Clock.Paused, it does not decrease when the clocks are set back.
 	Tick, Reading, Paused uint64
-	// Rewound equals Clock.Rewound. The next tick sets the clocks back if all its readings are below RewindBelow.
-	Rewound, RewindBelow uint64
+	// Rewound is the total time by which the clocks have been set back. That time is subtracted from Clock.Paused. Lead
+	// is the part that exceeded it: how far ledger time is ahead of the clocks.
+	Rewound, Lead uint64
+	// The next tick is a rewind if all its readings are below RewindBelow.
+	RewindBelow uint64
 }
 
 // LastTick returns the part of the state that a validator needs to sign the next tick.
 func (s *State) LastTick() LastTick {
-	c := s.clock.get(0)
+	c, r := s.clock.get(0), s.rewinds()
 	return LastTick{
-		Tick: c.Tick, Reading: c.wallTimeMS(), Paused: addSat(c.Paused, c.Rewound-c.Lead),
-		Rewound: c.Rewound, RewindBelow: s.rewindBelow(),
+		Tick: c.Tick, Reading: s.wallTimeMS(), Paused: addSat(c.Paused, r.total-r.lead),
+		Rewound: r.total, Lead: r.lead, RewindBelow: s.rewindBelow(),
 	}
 }
 
@@ -77,33 +84,22 @@ func (v *Clock) addPause(ms uint64) {
 	v.Paused, v.History = v.Paused+ms, &PauseHistory{all}
 }
 
-// encodeOrDecodePauses handles the fields from Paused on. They are omitted while they are zero.
+// encodeOrDecodePauses handles the fields Paused, Slack and History. They are omitted while they are zero.
 func (v *Clock) encodeOrDecodePauses(c *codec) {
-	if !c.isEncoding {
-		v.Paused, v.Slack, v.History, v.Rewound, v.Lead = 0, 0, nil, 0, 0
+	if c.optionalV5Fields(&v.Paused, &v.Slack); !c.isEncoding {
+		v.History = nil
 	}
-	hasFields := func() bool { return v.Paused != 0 || v.Slack != 0 || v.Rewound != 0 }
-	if !c.hasV6Fields(hasFields(), 0) {
+	if v.Paused == 0 {
 		return
 	}
-	c.u64(&v.Paused)
-	c.u64(&v.Slack)
-	if v.Paused > 0 {
-		all := v.pauses()
-		list(c, &all, maxPauses, 16, func(c *codec, p *Pause) {
-			c.u64(&p.At)
-			c.u64(&p.MS)
-		})
-		if !c.isEncoding {
-			v.History = &PauseHistory{all}
-		}
+	all := v.pauses()
+	list(c, &all, maxPauses, 16, func(c *codec, p *Pause) {
+		c.u64(&p.At)
+		c.u64(&p.MS)
+	})
+	if !c.isEncoding {
+		v.History = &PauseHistory{all}
 	}
-	if c.hasV7Fields(v.Rewound != 0) {
-		c.u64(&v.Rewound)
-		c.u64(&v.Lead)
-		c.requireCanonical(v.Rewound != 0)
-	}
-	c.requireCanonical(hasFields())
 }
 
 // checkPauses checks that the recorded pauses are in order and add up to Paused.
@@ -117,9 +113,6 @@ func (v *Clock) checkPauses() error {
 	}
 	if total != v.Paused || v.Now+v.Paused < v.Now {
 		return fmt.Errorf("deadlines: the clock paused for %d ms, but its history has %d ms", v.Paused, total)
-	}
-	if v.Lead > 0 && (v.Paused > 0 || v.Lead > min(v.Now, v.Rewound)) {
-		return fmt.Errorf("deadlines: invalid lead of %d ms at %d, with pauses of %d ms", v.Lead, v.Now, v.Paused)
 	}
 	return nil
 }
@@ -141,15 +134,17 @@ func (s *State) MaxAdvance(idle uint64) uint64 {
 // part of MaxAdvance carries over to the next tick. The carry-over is limited to the argument "lag", which is the
 // number of ms by which a faulty validator may have lowered the reading.
 func (s *State) advanceClock(reading, lag, idle uint64) {
-	allowed, c := s.MaxAdvance(idle), s.clock.mut(0)
-	gap := reading - c.wallTimeMS()
+	allowed, gap := s.MaxAdvance(idle), reading-s.wallTimeMS()
+	c := s.clock.mut(0)
 	step := min(gap, allowed)
 	c.Now, c.Slack = c.Now+step, 0
 	if allowed != Forever {
 		c.Slack = min(lag, allowed-step)
 	}
-	regained := min(gap-step, c.Lead) // clocks that were set back are catching up with ledger time
-	c.Lead -= regained
+	regained := min(gap-step, s.rewinds().lead) // clocks that were set back are catching up with ledger time
+	if regained > 0 {
+		s.rewindTotals.mut(0).lead -= regained
+	}
 	if pause := gap - step - regained; pause > 0 {
 		c.addPause(pause)
 	}

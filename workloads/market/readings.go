@@ -76,10 +76,9 @@ func (s *State) readingAppend(p *ReadingAppend) Code {
 	if p.Seq != d.ReadSeq+1 {
 		return ErrSequence
 	}
-	c := s.clock.get(0)
-	latest := addSat(max(c.wallTimeMS(), c.Now), s.param(ReadingDrift))
+	latest := addSat(max(s.wallTimeMS(), s.Now()), s.param(ReadingDrift))
 	// A previous reading that was dated by clocks that have since been set back does not block the device.
-	misdated := c.Rewound > 0 && d.ReadTime > latest
+	misdated := s.hasRewound() && d.ReadTime > latest
 	if p.Time <= d.ReadTime && d.ReadSeq > 0 && !misdated || p.Time > latest {
 		return ErrTimestamp
 	}

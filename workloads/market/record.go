@@ -519,15 +519,12 @@ type Clock struct {
 	// Beacon is the latest finalized random value, and BeaconOf is its epoch. Beacon is zero until the first value.
 	Beacon   Hash
 	BeaconOf uint32
-	// Paused is the total time for which ledger time has stood still, so the validators' clocks read Now + Paused - Lead.
-	// Slack is extra time by which the next tick may advance. Slack arises only with 2f+1 validators, while their clock
-	// reports disagree.
+	// Paused is the total time for which ledger time has stood still, so the validators' clocks read Now + Paused,
+	// less LastTick.Lead. Slack is extra time by which the next tick may advance. Slack arises only with 2f+1
+	// validators, while their clock reports disagree.
 	Paused, Slack uint64
 	// History is nil while Paused is 0. It is never changed once stored.
 	History *PauseHistory
-	// Rewound is the total time by which the validators' clocks have been set back. That time is subtracted from the
-	// pauses. Lead is the part that exceeded them: how far ledger time is ahead of the clocks.
-	Rewound, Lead uint64
 }
 
 func (v *Clock) encodeOrDecode(c *codec) {

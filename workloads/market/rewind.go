@@ -2,7 +2,10 @@
 
 package market
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
 // A tick's reading must normally exceed the previous one. After the validators' clocks have been set back, ledger time
 // would thus stand still until they had caught up. A rewind prevents that. It is a tick whose readings are all far
@@ -16,33 +19,71 @@ const (
 	minRewindMS = 5000
 )
 
-// rewindBelow returns the bound on the readings of a rewind, or 0 if there can be none.
+// rewindRecord is the only row of its table, and exists from the first rewind. It is not part of Clock, because
+// released clients must be able to decode that record.
+type rewindRecord struct {
+	total, lead uint64 // see LastTick.Rewound and LastTick.Lead
+}
+
+func (v *rewindRecord) encodeOrDecode(c *codec) {
+	c.u64(&v.total)
+	c.u64(&v.lead)
+}
+
+func (s *State) hasRewound() bool { return len(s.rewindTotals.rows) > 0 }
+
+func (s *State) rewinds() rewindRecord {
+	if !s.hasRewound() {
+		return rewindRecord{}
+	}
+	return *s.rewindTotals.get(0)
+}
+
+// rewindBelow returns the bound on the readings of a rewind, or 0 if there can be none. A ledger that never pauses has
+// no rewinds, because it would count the later correction of the clocks as ledger time.
 func (s *State) rewindBelow() uint64 {
-	if s.rulesVersion() < rewindRulesVersion {
+	if s.rulesVersion() < rewindRulesVersion || s.param(MaxTickMS) == 0 {
 		return 0
 	}
-	wall := s.clock.get(0).wallTimeMS()
+	wall := s.wallTimeMS()
 	return wall - min(wall, minRewindMS)
 }
 
 // rewind lowers the validators' time to a reading. It shortens the latest pauses first, because clocks that ran ahead
 // have left a pause of about that length.
-func (v *Clock) rewind(reading uint64) {
-	rest := v.wallTimeMS() - reading
-	v.Rewound, v.Slack = addSat(v.Rewound, rest), 0
+func (s *State) rewind(reading uint64) {
+	r, ms := s.rewinds(), s.wallTimeMS()-reading
+	c := s.clock.mut(0)
+	removed := min(ms, c.Paused)
+	c.shortenPauses(removed)
+	c.Slack = 0
+	s.rewindTotals.put(0, rewindRecord{total: addSat(r.total, ms), lead: r.lead + ms - removed})
+}
+
+// shortenPauses subtracts ms from the latest pauses.
+func (v *Clock) shortenPauses(ms uint64) {
+	v.Paused -= ms
 	pauses := slices.Clone(v.pauses())
-	for i := len(pauses) - 1; i >= 0 && rest > 0; i-- {
-		removed := min(rest, pauses[i].MS)
-		rest -= removed
-		v.Paused -= removed
-		pauses[i].MS -= removed
-		if pauses[i].MS == 0 {
-			pauses = pauses[:i]
+	for ms > 0 {
+		last := &pauses[len(pauses)-1]
+		removed := min(ms, last.MS)
+		ms -= removed
+		last.MS -= removed
+		if last.MS == 0 {
+			pauses = pauses[:len(pauses)-1]
 		}
 	}
-	v.Lead += rest
 	v.History = nil
 	if len(pauses) > 0 {
 		v.History = &PauseHistory{pauses}
 	}
+}
+
+// checkLead checks that ledger time is ahead of the clocks only if no pause is left.
+func (s *State) checkLead() error {
+	c, r := s.clock.get(0), s.rewinds()
+	if r.lead > 0 && (c.Paused > 0 || r.lead > min(c.Now, r.total)) {
+		return fmt.Errorf("deadlines: invalid lead of %d ms at %d, with pauses of %d ms", r.lead, c.Now, c.Paused)
+	}
+	return nil
 }

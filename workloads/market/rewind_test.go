@@ -36,9 +36,9 @@ func TestRewindShortensTheLatestPausesAndAddsNoTime(t *testing.T) {
 			allPauses = last.Paused
 		}
 		c := k.s.Clock()
-		require.Equal(t, []uint64{row.now, row.lead}, []uint64{c.Now, c.Lead}, name)
+		require.Equal(t, []uint64{row.now, row.lead}, []uint64{c.Now, k.s.LastTick().Lead}, name)
 		require.Equal(t, row.pauses, c.pauses(), name)
-		require.Equal(t, k.s.LastTick().Reading, c.Wall(c.Now), name)
+		require.Equal(t, k.s.LastTick().Reading+row.lead, c.Wall(c.Now), name)
 		k.checkReplay()
 	}
 }
@@ -81,6 +81,13 @@ func TestRaisingTheRulesRepairsAFrozenLedger(t *testing.T) {
 	k.s.SetCommittee(c)
 	k.mustTickAt(9000, 10_000)
 	require.EqualValues(t, 3000, k.s.Now())
+}
+
+// The correction of clocks that were behind would otherwise count as ledger time.
+func TestLedgerThatNeverPausesHasNoRewinds(t *testing.T) {
+	k := newPauseKit(t, rewindRulesVersion, withParam(MaxTickMS, 0))
+	k.mustTickAt(dayMS)
+	require.Equal(t, ErrClockNotAhead, k.tickWith(9000, 9000, 9000))
 }
 
 func TestReadingFromTheFutureDoesNotBlockItsDevice(t *testing.T) {

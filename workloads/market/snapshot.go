@@ -20,7 +20,7 @@ const snapshotMagic = "BFTMKT/snap/v1"
 // Snapshot implements protocols.Application. A snapshot consists of:
 //   - snapshotMagic, the genesis digest and the number of applied operations
 //   - every table of the current rules, each as a row count and the rows by ascending key
-//   - the tables for the committee, bundles, the federation and the budget, if they are in use
+//   - the tables for the committee, bundles, the federation, the budget and rewinds, if they are in use
 //   - the root
 //
 // If w is a replica's writer, w receives no bytes, but an immutable view of the state that is encoded later. Snapshot

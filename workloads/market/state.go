@@ -110,6 +110,7 @@ type State struct {
 	peers          *table[federation.Pair, federation.Peer]
 	packets        *table[federation.RowKey, federation.Row]
 	budget         *table[uint8, budgetRecord]
+	rewindTotals   *table[uint8, rewindRecord]
 
 	committee *Committee // set by the host; not part of the replicated state
 
@@ -245,18 +246,21 @@ func newState(cfg config) *State {
 	s.addFederationTables()
 	// Since version 8.
 	s.budget = newTable(s, 0x21, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, func(c *codec, v *budgetRecord) { v.encodeOrDecode(c) })
+	s.rewindTotals = newTable(s, 0x22, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, func(c *codec, v *rewindRecord) {
+		v.encodeOrDecode(c)
+	})
 	s.index.attach(s)
 	return s
 }
 
-// tableCountV1 and tableCountV2 are the numbers of tables under versions 1 and 2 of the rules. Six optional tables
+// tableCountV1 and tableCountV2 are the numbers of tables under versions 1 and 2 of the rules. Seven optional tables
 // come last and start empty. The first Committee fills the first two, and the first bundle fills the third. The next two
-// are used after a SiteOpen, and the last with a budget.
+// are used after a SiteOpen, the next with a budget, and the last after a rewind.
 const (
 	tableCountV1        = 24
 	tableCountV2        = 25
 	committeeTableCount = 2
-	optionalTableCount  = committeeTableCount + 4
+	optionalTableCount  = committeeTableCount + 5
 )
 
 // requiredTables returns the tables that every snapshot has under the current rules. Tables of later versions are empty
@@ -275,8 +279,10 @@ func (s *State) requiredTables() []anyTable {
 func (s *State) optionalTablesInUse() []anyTable {
 	all := s.tables[len(s.tables)-optionalTableCount:]
 	switch {
-	case s.hasBudget():
+	case s.hasRewound():
 		return all
+	case s.hasBudget():
+		return all[:committeeTableCount+4]
 	case len(s.index.peers) > 0:
 		return all[:committeeTableCount+3]
 	case s.bundledTxCount.get(0) != nil:

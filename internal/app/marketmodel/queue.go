@@ -58,7 +58,7 @@ func (l *Ledger) clockTick(p *market.ClockTick) market.Code {
 		return market.ErrClockQuorum
 	}
 	// A quorum of clocks that are all more than five seconds behind have been set back. No time passes in such a tick.
-	if l.rulesVersion >= 8 && satAdd(slices.Max(times), 5000) < l.wallClockMS {
+	if l.rulesVersion >= 8 && l.currentParam(market.MaxTickMS) != 0 && satAdd(slices.Max(times), 5000) < l.wallClockMS {
 		l.wallClockMS, l.possibleClockLagMS, l.tickNumber, l.clocksWereSetBack = times[at], 0, l.tx.Nonce, true
 		return market.OK
 	}

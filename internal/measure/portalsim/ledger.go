@@ -21,6 +21,7 @@ type ledger struct {
 	app         protocols.Application
 	certificate smr.Certificate
 	clock       market.Clock
+	lastTick    market.LastTick
 	// validSignatures caches the successful signature checks of pending transactions, keyed by signature.
 	validSignatures map[string]*protocols.SigCheck
 	onResult        func(op, result []byte)
@@ -33,7 +34,7 @@ func (*ledger) Application() protocols.Application { return nil }
 
 func (l *ledger) Adopt(c *smr.Certificate, app protocols.Application) error {
 	l.app, l.certificate = app, *c
-	l.read(&l.clock, market.QueryClock)
+	l.readClock()
 	l.onAdopt()
 	return nil
 }
@@ -59,12 +60,19 @@ func (l *ledger) Apply(
 	l.app.Release(l.app.Version())
 	l.certificate = *c
 	if slices.ContainsFunc(ops, isTick) {
-		l.read(&l.clock, market.QueryClock)
+		l.readClock()
 	}
 	for i, op := range ops {
 		l.onResult(op, results[i])
 	}
 	return nil
+}
+
+func (l *ledger) readClock() {
+	l.read(&l.clock, market.QueryClock)
+	if s, ok := wrapper.Find[interface{ LastTick() market.LastTick }](l.app); ok {
+		l.lastTick = s.LastTick()
+	}
 }
 
 func isTick(op []byte) bool {

@@ -138,9 +138,8 @@ func (p *portal) Bounds(dst []protocols.Bound) []protocols.Bound {
 }
 
 func (p *portal) observeClock() clockview.Observation {
-	c := p.Clock()
-	allPauses := c.Paused + c.Rewound - c.Lead // as in market.LastTick
-	return clockview.Observation{Tick: c.Tick, Now: c.Wall(c.Now), Paused: allPauses, Submitted: p.batcher.Added()}
+	t := p.ledger.lastTick
+	return clockview.Observation{Tick: t.Tick, Now: t.Reading, Paused: t.Paused, Submitted: p.batcher.Added()}
 }
 
 // Start implements protocols.Node.

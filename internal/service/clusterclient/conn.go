@@ -122,6 +122,12 @@ func dial(ctx context.Context, id *Identity, loops int, resend []Request) (_ *Co
 	return c, nil
 }
 
+// Done is closed by Close, or if the replicas turn out to ignore the clients' timestamps. A new connection then works.
+func (c *Conn) Done() <-chan struct{} { return c.pool.stopCtx.Done() }
+
+// Err returns why Done was closed.
+func (c *Conn) Err() error { return context.Cause(c.pool.stopCtx) }
+
 func (c *Conn) awaitReplicas(ctx context.Context) error {
 	if _, set := ctx.Deadline(); !set {
 		var cancel context.CancelFunc

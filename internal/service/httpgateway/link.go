@@ -70,8 +70,12 @@ func (l *link) run(ctx context.Context, id *clusterclient.Identity) (err error) 
 	l.pipeline = newPipeline(
 		l.conn.Instances(), l.conn.ReserveSpare(), l.roster.supportsDevices, l.conn.BundleInterval(), l.send)
 	close(l.opened)
-	<-ctx.Done()
-	return l.conn.Close()
+	select {
+	case <-ctx.Done():
+	case <-l.conn.Done():
+		err = l.conn.Err()
+	}
+	return errors.Join(err, l.conn.Close())
 }
 
 func (l *link) isOpen() bool {

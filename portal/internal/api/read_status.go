@@ -102,7 +102,7 @@ func (s *server) addStatusRoutes() {
 		var maxAdvance, lead uint64
 		s.ledger.View(func(v *ledger.View) {
 			x.Chain, x.Applied, x.Time, x.Paused = v.Chain(), v.Version(), v.Now(), v.Clock().Paused
-			x.Position, maxAdvance, lead = v.Position(), v.MaxAdvance(market.Forever), v.Clock().Lead
+			x.Position, maxAdvance, lead = v.Position(), v.MaxAdvance(market.Forever), v.LastTick().Lead
 		})
 		x.ProvedAge = s.provedAgeMS()
 		now := s.options.Now()

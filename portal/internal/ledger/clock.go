@@ -2,16 +2,26 @@
 
 package ledger
 
-import "time"
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
 
 // Resync is the type of the event that follows a pause of ledger time, or a rewind of the validators' clocks. On this
 // event, clients reload their state, including the ledger time on which their timers are based.
 const Resync = "resync"
 
+// clockRecord is the ledger's clock record, with market.LastTick.Lead.
+type clockRecord struct {
+	market.Clock
+	lead uint64
+}
+
 // publishClock stores a copy of the ledger's clock record in l.clock. Methods that read this copy take no lock, so a
 // callback of [Ledger.View] may call them.
 func (l *Ledger) publishClock() {
-	c := l.view.Clock()
+	c := clockRecord{l.view.Clock(), l.view.LastTick().Lead}
 	if old := l.clock.Swap(&c); old != nil && old.Tick != c.Tick {
 		l.lastTickAt.Store(new(time.Now()))
 	}
@@ -27,13 +37,17 @@ func (l *Ledger) TickArrived() time.Time {
 }
 
 // Wall converts a ledger time to wall-clock time, in ms since the cluster's time origin.
-func (l *Ledger) Wall(ms uint64) uint64 { return l.clock.Load().Wall(ms) }
+func (l *Ledger) Wall(ms uint64) uint64 {
+	c := l.clock.Load()
+	wall := c.Wall(ms)
+	return wall - min(wall, c.lead)
+}
 
 // TimeAt estimates the ledger time from the wall-clock time that has elapsed since the cluster's origin. Unlike ledger
 // time, the estimate keeps running during an outage. It therefore jumps back at the first clock tick after the outage.
 func (l *Ledger) TimeAt(sinceOrigin time.Duration) uint64 {
 	c := l.clock.Load()
-	ms := uint64(max(0, sinceOrigin.Milliseconds())) + c.Lead
+	ms := uint64(max(0, sinceOrigin.Milliseconds())) + c.lead
 	return ms - min(ms, c.Paused)
 }
 

@@ -33,7 +33,7 @@ type Ledger struct {
 	genesis          *market.Genesis
 	validSignatures  signatureCache
 	signatureBatches sharedBatches
-	clock            atomic.Pointer[market.Clock] // see publishClock
+	clock            atomic.Pointer[clockRecord] // see publishClock
 	progress         atomic.Pointer[Progress]
 	lastTickAt       atomic.Pointer[time.Time]
 
