@@ -141,7 +141,7 @@ def respond(portal, path, body=None, **_):
     return io.StringIO(json.dumps(answer))
 Portal.open = respond
 
-a, b, up = "http://a.invalid", "http://b.invalid", {"genesis": "1", "time": 9000, "applied": 5}
+a, b, up = "http://a.invalid", "http://b.invalid", {"genesis": "1", "chain": 7, "time": 9000, "applied": 5}
 lagging = up | {"time": 1000, "behind": 8000}
 for own, other, want in [
     (OSError(), up, b), (lagging, up, b), (up, up, a), (lagging, lagging, a),

@@ -99,7 +99,7 @@ OUTDATED = (103, 106, 107, 108, 109, 221, 222)
 BAD_TIMESTAMP = 222  # the result code for a reading that is too far ahead of the ledger's time
 MUTE_SECONDS = 8  # a portal that confirms nothing for this long is left; it reports "pending" after 10 seconds
 IDLE_SECONDS = 115  # limits the reuse of a connection and of a status; a portal closes idle connections after 120
-RELOAD_SECONDS = 600  # limits the reuse of other facts about a portal or an account
+RELOAD_SECONDS = 600  # limits the reuse of other facts about a portal
 MAX_IDLE_CONNECTIONS = 16  # per portal
 
 log = logging.getLogger(__name__)
@@ -261,7 +261,7 @@ class _KeepAliveHandler(urllib.request.HTTPHandler, urllib.request.HTTPSHandler)
 
 @functools.cache
 def _opener() -> urllib.request.OpenerDirector:
-    """Returns the opener of all portals. Like urlopen, it reads the proxy variables at the first request."""
+    """Returns the default opener of all portals. Like urlopen, it reads the proxy variables at the first request."""
     return urllib.request.build_opener(_KeepAliveHandler)
 
 
@@ -284,7 +284,8 @@ class Portal:
         self.epochs: dict[tuple, tuple] = {}  # the last verified epoch, by the trusted initial validators
         self._genesis = ""
         self._applied = 0  # the highest seen; a portal below it would deny confirmed transactions
-        self._failures = 0  # the number of requests after which a transaction's outcome may be unknown
+        self._chain: int | None = None  # the chain of _applied; a restore starts a new chain at a lower height
+        self._former_chains: set[int] = set()
         self._status: dict[str, Any] = {}  # the chain, the ledger time and the uptime at which it was reported
         self._estimate_after = 0.0  # until this uptime, the ledger time is fetched for each transaction
         self._no_batches: dict[str, float] = {}  # by URL: until this uptime, the portal is taken to lack /v1/batches
@@ -295,8 +296,9 @@ class Portal:
         request = urllib.request.Request(
             self.url + path, body, {"Content-Type": content} if body is not None else {}, method=method
         )
+        opener = getattr(urllib.request, "_opener", None) or _opener()  # urllib has no getter for install_opener
         try:
-            return _opener().open(request, timeout=timeout)
+            return opener.open(request, timeout=timeout)
         except urllib.error.HTTPError as e:
             with e:
                 text = e.read()
@@ -320,17 +322,24 @@ class Portal:
             except Refused as e:
                 if e.problem["status"] < 500:
                     raise
-                self._note_failure()
+                self._drop_status()
                 if not (remaining and self._fail_over()):
                     raise
             except (OSError, json.JSONDecodeError, http.client.HTTPException):
-                self._note_failure()
+                self._drop_status()
                 if not (remaining and self._fail_over()):
                     raise
 
-    def _note_failure(self) -> None:
-        self._failures += 1
-        self._status = {}  # ledger time stands still during an outage
+    def _drop_status(self) -> None:
+        self._status = {}  # ledger time stands still during an outage, and goes back with a restore
+
+    def _track_chain(self, chain: int, applied: int) -> None:
+        """Records the chain of the portal in use. Heights of different chains are not comparable."""
+        if self._chain is not None and self._chain != chain:
+            self._former_chains.add(self._chain)
+            self._applied = applied
+            self._drop_status()
+        self._chain = chain
 
     def _current_status(self, fetch: bool = False) -> dict[str, Any]:
         """Returns the chain and the ledger time. It extrapolates a recent time, which saves a request."""
@@ -338,8 +347,7 @@ class Portal:
         if known and not fetch and now >= self._estimate_after and now - known["at"] < IDLE_SECONDS:
             return known | {"time": known["time"] + int(1000 * (now - known["at"]))}
         status = self.ask("/v1/status")
-        if known and known["chain"] != status["chain"]:  # the ledger was restored, so its height has gone back
-            self._applied = int(status["applied"])
+        self._track_chain(status["chain"], int(status["applied"]))
         self._status = known = {"chain": status["chain"], "time": int(status["time"]), "at": _uptime()}
         return known
 
@@ -355,6 +363,7 @@ class Portal:
             try:
                 status = Portal(url).ask("/v1/status", timeout=2)
                 genesis, now = status["genesis"], int(status["time"])
+                chain, applied = status["chain"], int(status["applied"])
             except Refused as e:
                 if url == self.url and e.problem["status"] == 429:
                     return False
@@ -364,13 +373,22 @@ class Portal:
             self._genesis = self._genesis or genesis
             if genesis != self._genesis:
                 log.warning("%s serves another marketplace; remove it from the list of portals", url)
-            elif url == self.url:
-                if int(status.get("behind", 0)) <= MAX_LAG_MS:
+                continue
+            lags = int(status.get("behind", 0)) > MAX_LAG_MS
+            if url == self.url:
+                self._track_chain(chain, applied)
+                if not lags:
                     return False
                 min_time = now + MAX_LAG_MS // 2  # if the validators are down, all portals lag equally
-            elif now >= min_time and int(status["applied"]) >= self._applied:
+                continue
+            if self._chain in (None, chain):
+                usable = now >= min_time and applied >= self._applied
+            else:  # a restore separates the two portals, and the chain that it replaced stands still
+                usable = not lags or not min_time and chain not in self._former_chains
+            if usable:
                 log.warning("switching from portal %s to %s", self.url, url)
                 self.url = url
+                self._track_chain(chain, applied)
                 return True
         return False
 
@@ -388,7 +406,7 @@ class Portal:
                     logged = str(e)
                     log.warning("retrying at %s: %s", self.url, e)
                 if isinstance(e, _Unconfirmed):
-                    self._note_failure()
+                    self._drop_status()
                     self._fail_over()
                 if self.url != url or isinstance(e, Refused) and e.problem["status"] == 429:
                     since = _uptime()
@@ -505,8 +523,9 @@ class Portal:
         """Appends one reading per device to the ledger, in batches. Waits out outages, and returns the rejections."""
         pending = list(values)
         rejected: dict[Device, Refused] = {}
-        ahead = 0  # the time of a rejected reading that could not be earlier, because it must follow the previous one
+        blocked: list[Device] = []  # their rejected readings could not be earlier, because of the previous ones
         for attempt in range(3):  # bounded, because a rejection can cost a fee
+            reloaded = [d for d in pending if not d._loaded]
             for device in pending:
                 rejected.pop(device, None)
                 try:
@@ -514,13 +533,15 @@ class Portal:
                 except Refused as e:
                     rejected[device] = e
             status = self._retry(self._current_status, attempt > 0)
+            self._ignore_misdated([d for d in reloaded if d._time > status["time"]])
+            ahead = max((d._time + 1 for d in blocked), default=0)
             if 0 < ahead - status["time"] <= 1000 * IDLE_SECONDS:
                 log.warning("waiting until the ledger's time has advanced by %d ms", ahead - status["time"])
                 while status["time"] < ahead:
                     time.sleep(1)
                     status = self._retry(self._current_status, True)
             batch = {d: d._sign_reading(status, values[d], unit) for d in pending if d not in rejected}
-            pending = []
+            pending, blocked = [], []
             for device, entry in zip(batch, self.post_batch(batch.values())):
                 if entry["status"] == 200:
                     device._confirm()
@@ -531,10 +552,26 @@ class Portal:
                 if entry["problem"].get("code") == BAD_TIMESTAMP:  # ledger time has stopped, or advances in long steps
                     self._estimate_after = _uptime() + RELOAD_SECONDS
                     if device._time > status["time"]:
-                        ahead = max(ahead, device._time)
+                        blocked.append(device)
             if not pending:
                 break
         return rejected
+
+    def _ignore_misdated(self, devices: list["Device"]) -> None:
+        """Clears the time of each previous reading that the ledger ignores, because its clocks were set back since.
+
+        A reading that is merely ahead of ledger time still counts, because it may have the validators' wall-clock time.
+        """
+        if not devices:
+            return
+        clock = self._retry(self.ask, "/v1/clock")
+        if not int(clock.get("rewound", 0)):
+            return
+        drift = int(self._retry(self.ask, "/v1/params")["params"]["reading_drift_ms"])
+        latest = int(clock["now"]) + max(0, int(clock.get("paused", 0)) - int(clock.get("lead", 0))) + drift
+        for device in devices:
+            if device._time > latest:
+                device._time = 0
 
     def events(self, after=None, **which):
         """Yields name and fields of what happens, for ever, from behind an event or the applied of an answer on."""
@@ -590,35 +627,16 @@ class Account:
     def __init__(self, portal, seed):
         self.portal, self.seed = portal, seed
         self.number = int(portal.ask("/v1/accounts?key=" + account_key(seed).hex())["account"])
-        self._nonce = 0
-        self._fee: int | None = None
-        self._reload_at = 0.0  # until this uptime, _nonce and _fee are taken to match the ledger
 
     def send(self, kind, *fields, others=(), fee=None):
         """Signs and sends a transaction, and returns its receipt. others are co-signers: (role, account or 0, seed)."""
-        signers = [(SENDER, self.number, self.seed), *others]
-        if _uptime() < self._reload_at:
-            failures = self.portal._failures
-            try:
-                return self._send(kind, fields, signers, fee, self.portal._current_status())
-            except Refused as e:
-                # After a resend, the transaction itself may have used the nonce. Signing it again could pay twice.
-                if e.problem.get("code") not in (106, 107, 108, 109) or self.portal._failures != failures:
-                    raise
-        status = self.portal._current_status(fetch=True)
-        self._nonce, self._fee = int(self.portal.ask(f"/v1/accounts/{self.number}")["nonce"]), None
-        self._reload_at = _uptime() + RELOAD_SECONDS
-        return self._send(kind, fields, signers, fee, status)
-
-    def _send(self, kind: str, fields: tuple[object, ...], signers: Sequence[tuple[int, int, bytes]], fee: int | None,
-              status: dict[str, Any]) -> dict[str, Any]:
+        # It signs only once, so it cannot cache the nonce. A portal could execute a transaction and report an outdated
+        # nonce, and a second signature would then pay twice.
         if fee is None:
-            fee = self._fee = self.portal.minimum_fee() if self._fee is None else self._fee
-        signed = sign_transaction(status, self._nonce + 1, fee, kind, fields, signers)
-        reload_at, self._reload_at = self._reload_at, 0.0  # after an exception, the nonce is unknown
-        receipt = self.portal.post(signed)
-        self._nonce, self._reload_at = self._nonce + 1, reload_at
-        return receipt
+            fee = self.portal.minimum_fee()
+        status, me = self.portal._current_status(fetch=True), self.portal.ask(f"/v1/accounts/{self.number}")
+        signers = [(SENDER, self.number, self.seed), *others]
+        return self.portal.post(sign_transaction(status, int(me["nonce"]) + 1, fee, kind, fields, signers))
 
     def broker_password(self, address: str, broker_key: bytes) -> str:
         """Returns the MQTT password for the account's grants. Only the broker with this address and key accepts it."""

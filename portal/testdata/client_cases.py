@@ -9,6 +9,7 @@ import os
 import struct
 import threading
 import unittest
+import urllib.request
 from collections.abc import Callable
 from typing import Any
 from unittest.mock import patch
@@ -26,6 +27,8 @@ class Ledger:
         self.now = 1000.0  # in seconds
         self.paused = 0.0
         self.stopped = (0.0, 0.0)  # ledger time stands still in this interval
+        self.rewound = self.lead = 0  # in ms
+        self.chain = 7
         self.nonce = 0
         self.times: list[int] = []  # of the readings
         self.receipts: dict[bytes, dict[str, Any]] = {}
@@ -40,7 +43,17 @@ class Ledger:
         start, end = self.stopped
         return int(1000 * ((start if start <= self.now < end else self.now) - self.paused))
 
+    def restore(self) -> None:
+        self.chain, self.nonce, self.times = self.chain + 1, 0, []
+
+    def accepts(self, time: int) -> bool:
+        latest = self.time() + max(0, 1000 * self.paused - self.lead) + 5000
+        previous = self.times[-1] if self.times else -1
+        return time <= latest and (time > previous or self.rewound > 0 and previous > latest)
+
     def execute(self, tx: bytes) -> dict[str, Any]:
+        if struct.unpack_from(">I", tx, 1)[0] != self.chain:
+            return {"status": 422, "problem": {"status": 422, "title": "chain", "code": 103}}
         if tx not in self.receipts:
             code, nonce = 0, struct.unpack_from(">Q", tx, 14)[0]
             if nonce != self.nonce + 1:
@@ -48,7 +61,7 @@ class Ledger:
             self.nonce = nonce
             if tx[5] == 0x21:
                 time = struct.unpack_from(">Q", tx, 60)[0]
-                code = 222 if time > self.time() + 1000 * self.paused + 5000 else 0
+                code = 0 if self.accepts(time) else 222
                 self.times += [] if code else [time]
             problem = {"status": 422, "title": "timestamp", "code": code}
             self.receipts[tx] = {"status": 422, "problem": problem} if code else {"status": 200}
@@ -64,10 +77,12 @@ class Ledger:
             return {"results": [self.execute(body[2:])], "time": self.time()}
         if path == "/v1/transactions" and (problem := self.execute(body).get("problem")):
             raise Refused(problem)
+        if path == "/v1/clock":
+            return {"now": self.time(), "paused": int(1000 * self.paused), "rewound": self.rewound, "lead": self.lead}
         return {
-            "genesis": "1", "chain": 7, "applied": self.nonce, "time": self.time(), "certified": True, "account": 1,
-            "nonce": self.nonce, "device": "00" * 16, "readSeq": len(self.times), "readTime": max([0, *self.times]),
-            "params": {"minimum_fee": 1},
+            "genesis": "1", "chain": self.chain, "applied": self.nonce, "time": self.time(), "certified": True,
+            "account": 1, "nonce": self.nonce, "device": "00" * 16, "readSeq": len(self.times),
+            "readTime": [0, *self.times][-1], "params": {"minimum_fee": 1, "reading_drift_ms": 5000},
         }
 
     def dead(self, path: str, timeout: float) -> None:
@@ -171,24 +186,100 @@ class Simulated(unittest.TestCase):
                 self.append(device, 20, interval)
                 self.assertLessEqual(self.ledger.nonce - len(self.ledger.times), 2, "rejections cost fees")
 
-    def test_send_takes_one_exchange_and_follows_another_program(self) -> None:
+    def test_second_portal_is_usable_after_a_restore(self) -> None:
+        for first_portal in "returns", "stays down", "keeps the old chain":
+            with self.subTest(first_portal=first_portal):
+                self.ledger = ledger = Ledger()
+                device = Device(Portal(f"{A},{B}"), SEED)
+                self.append(device, 20)
+                old = device.portal.ask("/v1/status") | {"behind": 60_000, "time": 10**9}
+                ledger.restore()
+                if first_portal == "returns":
+                    ledger.faults = dict.fromkeys((A, B), ledger.dead)
+                    self.assertRaises(TimeoutError, device.portal.ask, "/v1/status")
+                    ledger.faults.clear()
+                    self.append(device)
+                ledger.faults[A] = ledger.dead
+                if first_portal == "keeps the old chain":
+                    ledger.faults[A] = lambda path, timeout: ledger.mute(path, timeout) or old
+                self.assertLess(self.append(device, 2), 30)
+                self.assertEqual(device.portal.url, B)
+
+    def test_client_does_not_return_to_a_replaced_chain(self) -> None:
+        portal = Portal(f"{A},{B}")
+        old = portal.ask("/v1/status") | {"behind": 60_000, "applied": 100}
+        self.ledger.restore()
+        portal.account(SEED).send("Transfer", 2, 1, b"")
+        self.ledger.faults = {A: self.ledger.dead, B: lambda *_: old}
+        self.assertRaises(TimeoutError, portal.ask, "/v1/totals")
+        self.assertEqual(portal.url, A)
+
+    def test_reading_follows_the_previous_one_unless_that_is_misdated(self) -> None:
+        hour = 3_600_000
+        for rewound, lead, ahead, misdated in (
+            (0, 0, hour, False),  # the validators' wall-clock time
+            (1, 0, hour + 4000, False),
+            (24 * hour, 0, 24 * hour, True),
+            (24 * hour, hour // 2, hour, True),
+            (24 * hour, 2 * hour, 4000, False),
+        ):
+            with self.subTest(rewound=rewound, lead=lead, ahead=ahead):
+                self.ledger = ledger = Ledger()
+                ledger.now, ledger.paused, ledger.rewound, ledger.lead = 5000, hour / 1000, rewound, lead
+                ledger.times = [previous := ledger.time() + ahead]
+                device = Device(Portal(A), SEED)
+                self.append(device, interval=0)
+                self.assertEqual((ledger.times[-1], ledger.nonce), (ledger.time() if misdated else previous + 1, 1))
+                ledger.requests.clear()
+                self.append(device, 3, interval=1)
+                self.assertEqual(ledger.requests, [(A, "/v1/batches")] * 3)
+
+    def test_running_device_pays_one_fee_for_a_rewind(self) -> None:
+        for paused in 60, 900:  # within and beyond the longest wait
+            with self.subTest(paused=paused):
+                self.ledger = ledger = Ledger()
+                ledger.paused, ledger.times = paused, [int(1000 * ledger.now)]
+                device = Device(Portal(A), SEED)
+                self.append(device)
+                ledger.rewound = ledger.lead = 1000 * paused
+                self.assertEqual((self.append(device, 3), ledger.nonce), (0, 5))
+
+    def test_send_follows_another_program_a_failover_and_a_restore(self) -> None:
+        account = Portal(f"{A},{B}").account(SEED)
+        account.send("Transfer", 2, 1, b"")
+        self.ledger.nonce += 1
+        self.ledger.faults[A] = self.ledger.dead
+        account.send("Transfer", 2, 1, b"")
+        self.assertEqual(self.ledger.nonce, 3)
+        self.ledger.restore()
+        account.send("Transfer", 2, 1, b"")
+        self.assertEqual(self.ledger.nonce, 1)
+
+    def test_send_follows_a_restore_without_a_failed_request(self) -> None:
         account = Portal(A).account(SEED)
         account.send("Transfer", 2, 1, b"")
-        self.ledger.requests.clear()
+        self.ledger.restore()
         account.send("Transfer", 2, 1, b"")
-        self.assertEqual(self.ledger.requests, [(A, "/v1/transactions")])
-        self.ledger.nonce += 1
-        account.send("Transfer", 2, 1, b"")
-        self.assertEqual(self.ledger.nonce, 4)
+        self.assertEqual(self.ledger.nonce, 1)
+
+    def test_send_signs_once_if_a_portal_denies_an_executed_transaction(self) -> None:
+        account, execute = Portal(A).account(SEED), self.ledger.execute
+        for code in 103, 106, 107, 108, 109:
+            account.send("Transfer", 2, 1, b"")
+            before, denial = self.ledger.nonce, {"problem": {"status": 409, "title": "denied", "code": code}}
+            with patch.object(self.ledger, "execute", lambda tx: execute(tx) | denial):
+                self.assertRaises(Refused, account.send, "Transfer", 2, 1, b"")
+            self.assertEqual(self.ledger.nonce, before + 1)
 
     def test_send_never_signs_a_resent_transaction_again(self) -> None:
         account = Portal(A).account(SEED)
         account.send("Transfer", 2, 1, b"")
 
         def execute_and_lose_the_receipt(path: str, timeout: float) -> None:
-            self.ledger.nonce += 1
-            self.ledger.faults.clear()
-            raise ConnectionResetError
+            if path == "/v1/transactions":
+                self.ledger.nonce += 1
+                self.ledger.faults.clear()
+                raise ConnectionResetError
 
         self.ledger.faults[A] = execute_and_lose_the_receipt
         self.assertRaises(Refused, account.send, "Transfer", 2, 1, b"")
@@ -244,6 +335,15 @@ class Connections(unittest.TestCase):
         with self.portal.open("/") as response:
             response.read(1)
         self.assertNotEqual(self.portal.ask("/")["port"], port)
+
+    def test_installed_opener_applies(self) -> None:
+        self.assertIsNone(self.portal.ask("/")["login"])
+        opener = urllib.request.build_opener()
+        opener.addheaders = [("Proxy-Authorization", "installed")]
+        with patch.object(urllib.request, "_opener"):  # restores the previous opener
+            urllib.request.install_opener(opener)
+            self.assertEqual(self.portal.ask("/")["login"], "installed")
+            self.assertRaises(Refused, self.portal.ask, "/absent")
 
     def test_proxy_variables_apply(self) -> None:
         proxy, login = "http://user:word@" + self.address, "Basic " + base64.b64encode(b"user:word").decode()
