@@ -138,8 +138,37 @@ func (u *Covers) Report(ctx context.Context, value int64, unit uint16) (uint64, 
 	if isNotFound(err) {
 		return 0, fmt.Errorf("no device is registered with this key (device ID %x)", h.ID())
 	}
-	if err == nil {
-		_, err = a.Send(ctx, &market.ReadingAppend{Device: h.ID(), Seq: d.ReadSeq + 1, Time: max(v.Time, d.ReadTime+1), Value: value, Unit: unit})
+	if err != nil {
+		return 0, err
 	}
+	at, err := v.nextReadingTime(ctx, d.ReadTime)
+	if err != nil {
+		return 0, err
+	}
+	_, err = a.Send(ctx, &market.ReadingAppend{Device: h.ID(), Seq: d.ReadSeq + 1, Time: at, Value: value, Unit: unit})
 	return d.ReadSeq + 1, err
+}
+
+// nextReadingTime returns the time of a reading that follows a reading with the time previous. That time may be ahead
+// of ledger time, because the ledger also accepts the validators' wall-clock time. If their clocks have since been set
+// back below previous, the ledger ignores previous, and would reject any later time.
+func (v *portalSession) nextReadingTime(ctx context.Context, previous uint64) (uint64, error) {
+	if previous < v.Time {
+		return v.Time, nil
+	}
+	var clock struct {
+		Now, Paused, Rewound, Lead uint64 `json:",string"`
+	}
+	if err := getWithRetry(ctx, v.client, "/v1/clock", &clock); err != nil {
+		return 0, err
+	}
+	latest := max(clock.Now, clock.Now+clock.Paused-clock.Lead)
+	if clock.Rewound == 0 || previous <= latest {
+		return previous + 1, nil
+	}
+	drift, err := fetchParam(ctx, v.client, market.ReadingDrift)
+	if previous-latest > drift {
+		return v.Time, err
+	}
+	return previous + 1, err
 }
