@@ -32,6 +32,7 @@ var siteFaults = []struct {
 	{"too few validators", (*marketplace).tooFewValidators, false},
 	{"all clocks behind", func(m *marketplace, t *testing.T) time.Time { return m.bootBehind(t, m.boards) }, false},
 	{"two clocks behind", func(m *marketplace, t *testing.T) time.Time { return m.bootBehind(t, m.boards[2:]) }, false},
+	{"all clocks in 1970", (*marketplace).allClocksIn1970, false},
 	{"wrong date", (*marketplace).wrongDate, false},
 	{"new card after a wrong date", (*marketplace).newCardAfterWrongDate, true},
 	{"power cut after a new card", (*marketplace).powerCut, false},
@@ -160,6 +161,14 @@ func (m *marketplace) bootBehind(t *testing.T, boards []*board) time.Time {
 	m.awaitLedgerTime(t)
 	m.awaitReadings(t)
 	return m.setClocks(t, 0, boards...)
+}
+
+// allClocksIn1970 stops ledger time, which cannot run before the cluster's creation.
+func (m *marketplace) allClocksIn1970(t *testing.T) time.Time {
+	m.awaitReport(t, m.setClocks(t, time.Until(time.Unix(60, 0)), m.boards...),
+		`stood still for .*check the system clocks of replica 0 at \S+ \(clock offset -.*exit code 4`,
+		"EdgebftClock.*EdgebftLedgerTime too-few-answers.*EdgebftValidatorSilent")
+	return m.setClocks(t, 0, m.boards...)
 }
 
 // wrongDate imitates a time server that is 30 days ahead for a few seconds.

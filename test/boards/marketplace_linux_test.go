@@ -59,8 +59,10 @@ func newMarketplace(t *testing.T) *marketplace {
 	m.setClocks(t, 0, m.boards...)
 
 	m.run(t, "edgebft portal genesis new shop")
+	m.controller.setClock(t, -24*time.Hour) // a saved date is never before the cluster's creation
 	m.run(t, "edgebft cluster init edge --protocol quorum --genesis shop/genesis.yaml --keys shop/keys --portals 2 --hosts "+
 		marketplaceHosts)
+	m.controller.setClock(t, 0)
 	m.run(t, "openssl req -x509 -config /dev/null -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 "+
 		"-subj /CN=portal -addext subjectAltName=IP:192.168.1.11,IP:192.168.1.12 -keyout https.key -out https.crt")
 	m.run(t, "edgebft cluster deploy edge --user pi --portals "+portalHosts)
