@@ -564,11 +564,9 @@ class Portal:
         """
         if not devices:
             return
-        clock = self._retry(self.ask, "/v1/clock")
-        if not int(clock.get("rewound", 0)):
-            return
+        status = self._retry(self.ask, "/v1/status")
         drift = int(self._retry(self.ask, "/v1/params")["params"]["reading_drift_ms"])
-        latest = int(clock["now"]) + max(0, int(clock.get("paused", 0)) - int(clock.get("lead", 0))) + drift
+        latest = int(status["time"]) + int(status.get("paused", 0)) + drift
         for device in devices:
             if device._time > latest:
                 device._time = 0

@@ -27,7 +27,7 @@ class Ledger:
         self.now = 1000.0  # in seconds
         self.paused = 0.0
         self.stopped = (0.0, 0.0)  # ledger time stands still in this interval
-        self.rewound = self.lead = 0  # in ms
+        self.rewound = 0  # in ms; it is subtracted from the pauses
         self.chain = 7
         self.nonce = 0
         self.times: list[int] = []  # of the readings
@@ -47,7 +47,7 @@ class Ledger:
         self.chain, self.nonce, self.times = self.chain + 1, 0, []
 
     def accepts(self, time: int) -> bool:
-        latest = self.time() + max(0, 1000 * self.paused - self.lead) + 5000
+        latest = self.time() + 1000 * self.paused - self.rewound + 5000
         previous = self.times[-1] if self.times else -1
         return time <= latest and (time > previous or self.rewound > 0 and previous > latest)
 
@@ -77,12 +77,11 @@ class Ledger:
             return {"results": [self.execute(body[2:])], "time": self.time()}
         if path == "/v1/transactions" and (problem := self.execute(body).get("problem")):
             raise Refused(problem)
-        if path == "/v1/clock":
-            return {"now": self.time(), "paused": int(1000 * self.paused), "rewound": self.rewound, "lead": self.lead}
         return {
             "genesis": "1", "chain": self.chain, "applied": self.nonce, "time": self.time(), "certified": True,
             "account": 1, "nonce": self.nonce, "device": "00" * 16, "readSeq": len(self.times),
             "readTime": [0, *self.times][-1], "params": {"minimum_fee": 1, "reading_drift_ms": 5000},
+            "paused": int(1000 * self.paused) - self.rewound,
         }
 
     def dead(self, path: str, timeout: float) -> None:
@@ -216,16 +215,15 @@ class Simulated(unittest.TestCase):
 
     def test_reading_follows_the_previous_one_unless_that_is_misdated(self) -> None:
         hour = 3_600_000
-        for rewound, lead, ahead, misdated in (
-            (0, 0, hour, False),  # the validators' wall-clock time
-            (1, 0, hour + 4000, False),
-            (24 * hour, 0, 24 * hour, True),
-            (24 * hour, hour // 2, hour, True),
-            (24 * hour, 2 * hour, 4000, False),
+        for rewound, ahead, misdated in (
+            (0, hour, False),  # the validators' wall-clock time
+            (hour // 2, hour // 2 + 4000, False),
+            (hour // 2, hour // 2 + 6000, True),
+            (hour, hour, True),
         ):
-            with self.subTest(rewound=rewound, lead=lead, ahead=ahead):
+            with self.subTest(rewound=rewound, ahead=ahead):
                 self.ledger = ledger = Ledger()
-                ledger.now, ledger.paused, ledger.rewound, ledger.lead = 5000, hour / 1000, rewound, lead
+                ledger.now, ledger.paused, ledger.rewound = 5000, hour / 1000, rewound
                 ledger.times = [previous := ledger.time() + ahead]
                 device = Device(Portal(A), SEED)
                 self.append(device, interval=0)
@@ -241,7 +239,7 @@ class Simulated(unittest.TestCase):
                 ledger.paused, ledger.times = paused, [int(1000 * ledger.now)]
                 device = Device(Portal(A), SEED)
                 self.append(device)
-                ledger.rewound = ledger.lead = 1000 * paused
+                ledger.rewound = 1000 * paused
                 self.assertEqual((self.append(device, 3), ledger.nonce), (0, 5))
 
     def test_send_follows_another_program_a_failover_and_a_restore(self) -> None:

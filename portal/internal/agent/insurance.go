@@ -153,18 +153,9 @@ func (u *Covers) Report(ctx context.Context, value int64, unit uint16) (uint64, 
 // of ledger time, because the ledger also accepts the validators' wall-clock time. If their clocks have since been set
 // back below previous, the ledger ignores previous, and would reject any later time.
 func (v *portalSession) nextReadingTime(ctx context.Context, previous uint64) (uint64, error) {
-	if previous < v.Time {
-		return v.Time, nil
-	}
-	var clock struct {
-		Now, Paused, Rewound, Lead uint64 `json:",string"`
-	}
-	if err := getWithRetry(ctx, v.client, "/v1/clock", &clock); err != nil {
-		return 0, err
-	}
-	latest := max(clock.Now, clock.Now+clock.Paused-clock.Lead)
-	if clock.Rewound == 0 || previous <= latest {
-		return previous + 1, nil
+	latest := v.Time + v.Paused
+	if previous <= latest {
+		return max(v.Time, previous+1), nil
 	}
 	drift, err := fetchParam(ctx, v.client, market.ReadingDrift)
 	if previous-latest > drift {
