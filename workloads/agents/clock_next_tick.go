@@ -42,7 +42,8 @@ func (c *Clock) reportNextTick(collector int, p *clockview.Position) {
 	w := &c.pendingRequests[collector]
 	if w.request.Tick <= p.Tick+1 && c.refreshReading(p, w.request.After) {
 		c.send(c.cfg.Collectors[collector], c.reading)
-		if w.request.Tick == c.reading.Tick {
+		// A low reading does not count, because a stop is then due to this validator's clock.
+		if w.request.Tick == c.reading.Tick && c.reading.Time > p.Reading {
 			c.cfg.View.RecordSigned(c.reading.Tick)
 		}
 		return

@@ -145,11 +145,29 @@ func TestCollectorOmitsAHighReadingFromARewind(t *testing.T) {
 	}
 	require.Equal(t, []Report{*c.reports[1], *c.reports[2], *c.reports[3]}, c.selectQuorum())
 
-	c.reports[0].Time = 50_000
+	c.reports[0].Time, c.triesLowestReadings = 50_000, true
 	require.Equal(t, []Report{*c.reports[1], *c.reports[2], *c.reports[3]}, c.selectQuorum())
 
 	c.reports[0].Time, c.reports[3].Time = 61_000, 61_000
 	require.Len(t, c.selectQuorum(), 2, "a low reading would be the minimum, so the collector waits for another")
+}
+
+func TestStatusBlamesASetBackClockThatTheQuorumNeeds(t *testing.T) {
+	c := newCluster(t, 1, 1, time.Second, noSkew)
+	c.startAll()
+	c.runUntil(30 * time.Second)
+	c.clocks[3].crash()
+	collector, clock := c.collector.node.(*Collector), c.clocks[2].node.(*Clock)
+	collector.cfg.Median = 0 // as with 2f+1 validators
+	clock.cfg.Origin = clock.cfg.Origin.Add(29 * time.Second)
+	clock.cfg.View = new(clockview.View)
+	for at := 30 * time.Second; at < 45*time.Second; at += 10 * time.Millisecond {
+		clock.cfg.View.Store(clockview.Position{Tick: c.ledger.tick, Reading: c.ledger.now, RewindBelow: c.ledger.now - 5000})
+		c.runUntil(at)
+	}
+	require.Equal(t, c.ledger.tick+1, clock.reading.Tick, "the clock has signed its low reading")
+	require.False(t, clock.cfg.View.Status(c.now).Signed)
+	require.True(t, collector.Unanswered())
 }
 
 func TestStandbyDatesReadingsAfterARewind(t *testing.T) {

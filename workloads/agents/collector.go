@@ -90,10 +90,13 @@ type Collector struct {
 	ledgerTimeMS uint64 // the last known ledger time
 	reports      []*Report
 	// lastReports holds the latest valid report from each clock.
-	lastReports         []ClockReport
-	collecting          bool
-	timeNotAdvanced     bool        // the readings of this tick did not advance time
-	spreadExceeded      bool        // the readings of this tick exceeded MaxSpread
+	lastReports     []ClockReport
+	collecting      bool
+	timeNotAdvanced bool // the readings of this tick did not advance time
+	spreadExceeded  bool // the readings of this tick exceeded MaxSpread
+	// triesLowestReadings alternates with each query for the last tick. Ledger.Answer overstates the last reading while
+	// the clocks are behind ledger time, so that the readings alone do not show whether a rewind is needed.
+	triesLowestReadings bool
 	alreadyAppliedTicks int         // consecutive ticks that had already been applied
 	isQueryingLastTick  bool        // a query for the ledger's last tick is in progress
 	search              *tickSearch // searches for the last tick if the ledger cannot be queried (Ledger.Ask is nil)
@@ -107,6 +110,8 @@ type Collector struct {
 
 	answeredClocks []int // the clocks that have sent any report since this tick began
 	lacksQuorum    atomic.Bool
+	// lacksUsableQuorum is set until the next tick if a quorum has answered only by counting clocks that are set back.
+	lacksUsableQuorum atomic.Bool
 
 	isInnerClientBusy bool // the inner client has an operation
 	ownOpCount        uint64
@@ -152,9 +157,9 @@ func (c *Collector) Applied() uint64 { return c.appliedTickCount }
 // LedgerTime returns the last known ledger time in ms.
 func (c *Collector) LedgerTime() uint64 { return c.ledgerTimeMS }
 
-// Unanswered reports whether the collector is repeating a request because fewer than a quorum of clocks have answered.
-// Any goroutine may call it.
-func (c *Collector) Unanswered() bool { return c.lacksQuorum.Load() }
+// Unanswered reports whether the collector is repeating a request because fewer than a quorum of clocks have answered
+// with a usable reading. Any goroutine may call it.
+func (c *Collector) Unanswered() bool { return c.lacksQuorum.Load() || c.lacksUsableQuorum.Load() }
 
 // Start implements protocols.Node.
 func (c *Collector) Start(env protocols.Env, boot protocols.Boot) {
@@ -265,6 +270,9 @@ func (c *Collector) requestMissingReadings() {
 	if len(c.answeredClocks) < c.cfg.Quorum {
 		c.lacksQuorum.Store(true)
 	} else if overdue {
+		if c.hasLowReading() && len(c.usableReports()) < c.cfg.Quorum {
+			c.lacksUsableQuorum.Store(true)
+		}
 		c.lookUpNextTick()
 		c.invokeNext()
 		return
@@ -424,11 +432,15 @@ func (c *Collector) usableReports() []Report {
 	switch {
 	case len(low) < c.cfg.Quorum:
 		return advancing
-	case c.timeNotAdvanced: // Ledger.Answer may overstate the last reading, so that a Byzantine high reading looks low
+	case c.timeNotAdvanced && c.triesLowestReadings:
 		slices.SortStableFunc(low, func(a, b Report) int { return cmp.Compare(a.Time, b.Time) })
 		return low[:c.cfg.Quorum]
 	}
 	return low
+}
+
+func (c *Collector) hasLowReading() bool {
+	return slices.ContainsFunc(c.reports, func(r *Report) bool { return r != nil && isSetBack(r.Time, c.ledgerTimeMS) })
 }
 
 // isSetBack reports whether a reading is further below an earlier reading than the skew of correct clocks can explain.
@@ -503,10 +515,11 @@ func (c *Collector) onTickVerdict(v Verdict) {
 	case Applied:
 		c.appliedTickCount++
 		c.reserve.alreadyAppliedTicks = 0
-		c.ledgerTimeMS = max(c.ledgerTimeMS, c.medianReading())
+		reading := c.medianReading()
+		c.recordAppliedReading(reading)
 		c.tick++
 		c.sentPreviousTick = true
-		c.standby.estimateReadingTime(c.medianReading(), c.env.Now())
+		c.standby.estimateReadingTime(reading, c.env.Now())
 		// A portal's collector skips this disk write, which would delay the portal's requests. After a restart, that
 		// collector recovers from the portal's ledger instead.
 		if c.standby.observeLedger == nil {
@@ -542,6 +555,14 @@ func (c *Collector) onTickVerdict(v Verdict) {
 		return
 	}
 	c.resetTimer(c.cfg.Period-c.env.Now().Sub(c.collectingSince), timerTick)
+}
+
+// recordAppliedReading records the reading of a tick that the ledger has applied.
+func (c *Collector) recordAppliedReading(ms uint64) {
+	if ms > c.ledgerTimeMS || isSetBack(ms, c.ledgerTimeMS) {
+		c.ledgerTimeMS = ms
+	}
+	c.lacksUsableQuorum.Store(false)
 }
 
 // medianReading returns the ledger time that results from the submitted readings.

@@ -85,7 +85,8 @@ func (c *Collector) tryPostponeTick() bool {
 		c.pauses.observe(c.env.Now(), o.Paused, period+idleTakeoverDelay)
 	}
 	if o.Tick >= c.tick {
-		c.tick, c.ledgerTimeMS, c.sentPreviousTick = o.Tick+1, max(c.ledgerTimeMS, o.Now), false
+		c.tick, c.sentPreviousTick = o.Tick+1, false
+		c.recordAppliedReading(o.Now)
 		if s.ticksSeenWhileBusy++; o.Submitted == s.submittedOpsAtLastTick {
 			s.ticksSeenWhileBusy = 0
 		}

@@ -34,6 +34,7 @@ func (c *Collector) lookUpNextTick() {
 func (c *Collector) onQueryResult(result []byte) {
 	if tick, now, ok := c.cfg.Ledger.Answer(result); ok {
 		c.tick, c.ledgerTimeMS = tick+1, now
+		c.triesLowestReadings = !c.triesLowestReadings
 	}
 	c.resumeAt(c.tick)
 }
