@@ -160,13 +160,13 @@ func TestStatusBlamesASetBackClockThatTheQuorumNeeds(t *testing.T) {
 	collector, clock := c.collector.node.(*Collector), c.clocks[2].node.(*Clock)
 	collector.cfg.Median = 0 // as with 2f+1 validators
 	clock.cfg.Origin = clock.cfg.Origin.Add(29 * time.Second)
-	clock.cfg.View = new(clockview.View)
+	clock.cfg.View = &clockview.View{Monotonic: func() protocols.Time { return c.now }}
 	for at := 30 * time.Second; at < 45*time.Second; at += 10 * time.Millisecond {
 		clock.cfg.View.Store(clockview.Position{Tick: c.ledger.tick, Reading: c.ledger.now, RewindBelow: c.ledger.now - 5000})
 		c.runUntil(at)
 	}
 	require.Equal(t, c.ledger.tick+1, clock.reading.Tick, "the clock has signed its low reading")
-	require.False(t, clock.cfg.View.Status(c.now).Signed)
+	require.False(t, clock.cfg.View.Status().Signed)
 	require.True(t, collector.Unanswered())
 }
 
