@@ -330,3 +330,9 @@ func TestDrafts(t *testing.T) {
 		}
 	}
 }
+
+func TestBudgetRemediesNameTheCommand(t *testing.T) {
+	for _, c := range []market.Code{market.ErrStateFull, market.ErrShareFull} {
+		require.Contains(t, remedies[c], "edgebft portal param state_budget", c)
+	}
+}

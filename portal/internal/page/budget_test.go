@@ -26,7 +26,15 @@ func TestBudgetFindings(t *testing.T) {
 			[]string{"90 % used", "200 MiB", "15 %", "History " + formatDuration(2*time.Hour)},
 		},
 		"mostly current objects": {
-			usage.Report{Budget: 200 * mib, Used: 170 * mib}, false, []string{"85 % used", "portal param state_budget"},
+			usage.Report{Budget: 200 * mib, Used: 170 * mib}, false, []string{"85 % used", "200 MiB", "portal param state_budget"},
+		},
+		"above a lowered budget": {
+			usage.Report{Budget: 100 * mib, Used: 148 * mib},
+			false,
+			[]string{"148 % used", "100 MiB", "It is full: the ledger rejects new objects.", "portal param state_budget"},
+		},
+		"full, with history": {
+			usage.Report{Budget: 100 * mib, Used: 148 * mib, History: 90 * mib}, false, []string{"It is full", "unless"},
 		},
 	} {
 		findings := budgetFindings(c.report)
