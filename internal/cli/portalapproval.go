@@ -27,6 +27,8 @@ type approval struct {
 	pendingTxFile string
 	portal        *client.Client
 	admin         *client.Account
+	// note holds lines that follow the confirmation of each signature.
+	note string
 	// validateTx, if set, can refuse the signed transaction before it is stored or sent.
 	validateTx func(*market.Tx) error
 }
@@ -84,14 +86,14 @@ func (a *approval) submit(ctx context.Context, change market.Payload, out jsonFi
 		}
 		out["file"] = a.pendingTxFile
 		return a.printResult(out, "account %d has signed; more signatures are needed: "+
-			"send %s to another administrator, who runs the same command\n", a.admin.Number, a.pendingTxFile)
+			"send %s to another administrator, who runs the same command\n%s", a.admin.Number, a.pendingTxFile, a.note)
 	} else if p.Code != 0 && signed != nil {
 		return fmt.Errorf("%w Delete %s to start over", err, a.pendingTxFile)
 	}
 	if err != nil {
 		return err
 	}
-	if err = a.printResult(out, "%s\n", done); signed != nil {
+	if err = a.printResult(out, "%s\n%s", done, a.note); signed != nil {
 		return errors.Join(err, os.Remove(a.pendingTxFile))
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -32,12 +33,40 @@ current height as "position", which counts transactions.`,
 	}
 	a := &approval{common: c}
 	return withAdministratorLogin(cmd, a, func(ctx context.Context, _ []string) error {
-		if err := checkParamChange(ctx, a.portal, change); err != nil {
+		position, err := checkParamChange(ctx, a.portal, change)
+		if err != nil {
 			return err
 		}
+		a.note = describeHeight(change.EffectiveAt, position)
 		out := jsonFields{"param": change.Key.String(), "value": fmt.Sprint(change.Value), "height": fmt.Sprint(change.EffectiveAt)}
-		return a.submit(ctx, &change, out, fmt.Sprintf("%s is %d from operation %d on", change.Key, change.Value, change.EffectiveAt))
+		return a.submit(ctx, &change, out, describeParamChange(change))
 	})
+}
+
+func describeParamChange(p market.ParamSet) string {
+	value := fmt.Sprint(p.Value)
+	if p.Key == market.StateBudget && p.Value <= math.MaxInt64 {
+		value = strict.Bytes(p.Value).String()
+	}
+	return fmt.Sprintf("%s is %s from operation %d on", p.Key, value, p.EffectiveAt)
+}
+
+// describeHeight returns a line with the distance to a future height. Its estimate is for an idle ledger, whose only
+// operations are clock ticks.
+func describeHeight(height, position uint64) string {
+	const minute, hour, day = 60, 60 * 60, 24 * 60 * 60
+	distance := height - position
+	unit, seconds := "seconds", uint64(1)
+	switch {
+	case distance >= 2*day:
+		unit, seconds = "days", day
+	case distance >= 2*hour:
+		unit, seconds = "hours", hour
+	case distance >= 2*minute:
+		unit, seconds = "minutes", minute
+	}
+	return fmt.Sprintf("the height is %d operations away: about %.0f %s at one operation a second\n",
+		distance, float64(distance)/float64(seconds), unit)
 }
 
 func parseParamChange(name, value string, from uint64) (p market.ParamSet, err error) {
@@ -75,22 +104,23 @@ func parseParamValue(key market.Param, text string) (uint64, error) {
 	return 0, fmt.Errorf("%q is not a whole number", text)
 }
 
-// checkParamChange detects a change that the ledger would reject, before any administrator signs it.
-func checkParamChange(ctx context.Context, portal *client.Client, change market.ParamSet) error {
+// checkParamChange detects a change that the ledger would reject, before any administrator signs it. It returns the
+// ledger's current position.
+func checkParamChange(ctx context.Context, portal *client.Client, change market.ParamSet) (uint64, error) {
 	var known struct {
 		Applied, Position uint64 `json:",string"`
 		Params            map[string]string
 	}
 	if err := portal.Get(ctx, "/v1/params", &known); err != nil {
-		return err
+		return 0, err
 	}
 	rules, _ := strconv.ParseUint(known.Params[market.RulesVersion.String()], 10, 64)
 	position := max(known.Position, known.Applied) // portals of earlier releases report only Applied
 	switch {
 	case rules < change.Key.Since():
-		return usageError{fmt.Errorf("this ledger's rules do not support %s; raise them with edgebft cluster upgrade --rules %d", change.Key, market.MaxRules())}
+		return 0, usageError{fmt.Errorf("this ledger's rules do not support %s; raise them with edgebft cluster upgrade --rules %d", change.Key, market.MaxRules())}
 	case change.EffectiveAt <= position+1:
-		return usageError{fmt.Errorf("--height: the ledger is at position %d; choose a later height that leaves time to collect all signatures", position)}
+		return 0, usageError{fmt.Errorf("--height: the ledger is at position %d; choose a later height that leaves time to collect all signatures", position)}
 	}
-	return nil
+	return position, nil
 }

@@ -30,6 +30,14 @@ func TestParseParamChangeOfTheBudget(t *testing.T) {
 	require.ErrorContains(t, err, "not a whole number")
 }
 
+func TestParamConfirmationGivesTheSizeAndTheDistance(t *testing.T) {
+	require.Equal(t, "state_budget is 200MiB from operation 2000 on",
+		describeParamChange(market.ParamSet{Key: market.StateBudget, Value: 200 << 20, EffectiveAt: 2000}))
+	require.Contains(t, describeHeight(1430, 1400), "30 operations away: about 30 seconds")
+	require.Contains(t, describeHeight(2000, 1400), "600 operations away: about 10 minutes")
+	require.Contains(t, describeHeight(500000, 1400), "498600 operations away: about 6 days")
+}
+
 // A marketplace created before tier 2 can enable it without downtime: its administrators raise the rules version, and
 // then choose the height at which the tier takes effect.
 func TestAnOlderMarketplaceGetsTier2(t *testing.T) {
@@ -83,10 +91,10 @@ func TestAnOlderMarketplaceGetsTier2(t *testing.T) {
 	require.Contains(t, param(exit.Usage, "tier 1", from, "administrator-0"), "only be set to 2")
 	require.Contains(t, param(exit.Usage, "tier 2", from, "alice"), "not an administrator")
 	for range 2 {
-		require.Contains(t, param(0, "tier 2", from, "administrator-2"), "more signatures are needed")
+		require.Regexp(t, `more signatures are needed.*\n.* \d+ operations away`, param(0, "tier 2", from, "administrator-2"))
 	}
 	require.Contains(t, param(exit.Usage, "tier 2", from+1, "administrator-0"), "the existing signatures are for tier = 2")
-	require.Contains(t, param(0, "tier 2", from, "administrator-0"), fmt.Sprintf("tier is 2 from operation %d on", from))
+	require.Contains(t, param(0, "tier 2", from, "administrator-0"), fmt.Sprintf("tier is 2 from operation %d on\nthe height is", from))
 	require.NoFileExists(t, filepath.Join(dir, "param.tx"))
 
 	escrow := &market.ShipmentEscrow{Consignee: account.Number, Deadline: market.Forever}
