@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -215,8 +216,16 @@ func warnOfExpiringCertificates(ctx context.Context, w IO, c *deploy.Cluster) {
 	if slices.ContainsFunc(c.Present(), c.Elsewhere) { // without --user, the new certificates would not be deployed
 		arguments += " --user USER"
 	}
+	printExpiringCertificates(out, s.All(), now, arguments)
+}
+
+// printExpiringCertificates prints the command, with the given arguments, that renews each certificate that expires soon.
+func printExpiringCertificates(out io.Writer, list []deploy.Certificate, now time.Time, arguments string) {
+	if slices.ContainsFunc(list, func(x deploy.Certificate) bool { return !x.Used().IsZero() && x.Used().Before(now) }) {
+		fmt.Fprintln(out, adviseDateCheck(now))
+	}
 	var leaves []string
-	for _, x := range s.All() {
+	for _, x := range list {
 		expiry := x.Used()
 		if expiry.IsZero() || expiry.Sub(now) > node.LastDays {
 			continue
@@ -236,6 +245,12 @@ func warnOfExpiringCertificates(ctx context.Context, w IO, c *deploy.Cluster) {
 		fmt.Fprintf(out, "the certificates of %s expire soon: edgebft cluster cert renew %s\n", summarizeNames(leaves),
 			arguments)
 	}
+}
+
+// adviseDateCheck returns the advice that accompanies an expired certificate, because a clock that is ahead makes valid
+// certificates appear expired.
+func adviseDateCheck(now time.Time) string {
+	return "today is " + now.UTC().Format(time.DateOnly) + " by this machine's clock; check that date first"
 }
 
 func describeExpiry(expiry, now time.Time) string {

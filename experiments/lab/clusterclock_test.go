@@ -78,7 +78,7 @@ func TestCheckFailsForFrontendsThatLeaveClientsWithoutService(t *testing.T) {
 		{[]frontend.Report{up, portalReport("portal-1", frontend.NotReady)}, "is not ready", true},
 		{[]frontend.Report{full}, "cannot write", true},
 		{[]frontend.Report{expiring}, "expires on 2030-01-11", false},
-		{[]frontend.Report{expired}, "expired on 2030-01-09", true},
+		{[]frontend.Report{expired}, "expired on 2030-01-09 (today is 2030-01-10 by", true},
 	} {
 		var f findings
 		f.addFrontendFindings(c.reports, now)

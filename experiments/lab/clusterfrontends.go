@@ -62,8 +62,11 @@ func (f *findings) addFrontendFindings(reports []frontend.Report, now time.Time)
 			f.add(true, "%s cannot write its files; free space on its disk, or replace the card", label)
 		}
 		if end := r.HTTPSExpiry; !end.IsZero() && end.Sub(now) < httpsWarningPeriod {
-			f.add(end.Before(now), "the HTTPS certificate of %s %s; replace it, and restart the %s", label,
-				describeExpiry(end, now), r.Kind)
+			expiry := describeExpiry(end, now)
+			if end.Before(now) {
+				expiry += " (" + adviseDateCheck(now) + ")"
+			}
+			f.add(end.Before(now), "the HTTPS certificate of %s %s; replace it, and restart the %s", label, expiry, r.Kind)
 		}
 	}
 }

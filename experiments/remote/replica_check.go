@@ -157,7 +157,8 @@ func (m *machine) checkCredentials(c *node.Cluster, files []file, remoteSums map
 func checkExpiry(c *node.Cluster, certificate string) error {
 	x, err := node.ReadCertificates(certificate)
 	if err == nil && x[0].NotAfter.Before(time.Now()) {
-		return fmt.Errorf("%s has expired and was not installed; run: edgebft cluster cert renew %s", certificate, c.Dir)
+		return fmt.Errorf("%s has expired and was not installed; today is %s by this machine's clock; if that is right, "+
+			"run: edgebft cluster cert renew %s", certificate, time.Now().UTC().Format(time.DateOnly), c.Dir)
 	}
 	return err
 }

@@ -139,8 +139,10 @@ func expiryFindings(list []Certificate, now time.Time) []healthFinding {
 	f := healthFinding{"Certificates expire in", formatDuration(first.End.Sub(now)), fmt.Sprintf("The certificate of %s expires first, on %s.", first.Name, first.End.UTC().Format("2 Jan 2006")), true}
 	switch left := first.End.Sub(now); {
 	case left <= 0:
-		f.Name, f.Value, f.Good = "Certificates", "over", false
-		f.Meaning = fmt.Sprintf("The certificate of %s expired on %s: connections are refused until it is renewed.", first.Name, first.End.UTC().Format("2 Jan 2006"))
+		f.Name, f.Value, f.Good = "Certificates", "expired", false
+		f.Meaning = fmt.Sprintf("The certificate of %s expired on %s. Today is %s by this machine's clock: check that date first. "+
+			"If it is right, connections are refused until the certificate is renewed.",
+			first.Name, first.End.UTC().Format("2 Jan 2006"), now.UTC().Format("2 Jan 2006"))
 	case left < expiryWarningPeriod:
 		f.Good, f.Meaning = false, f.Meaning+" Renew it before then."
 	}
