@@ -15,6 +15,8 @@ import (
 const (
 	maxSamples = 180
 	maxEvents  = 64
+	// minClockStep is the smallest change of the wall clock that moves the history.
+	minClockStep = time.Second
 )
 
 // Position identifies a view and its leader. For a protocol that switches between sub-protocols (a composition), View
@@ -64,10 +66,13 @@ type Snapshot struct {
 // Monitor records consensus statistics and events. It is safe for concurrent use.
 type Monitor struct {
 	instanceKinds []string
+	// elapsed subtracts two times by their monotonic readings. Tests replace it, because they cannot step the wall clock.
+	elapsed func(now, earlier time.Time) time.Duration
 
 	mu                  sync.Mutex
 	state               Snapshot
 	lastAgreedPosition  *Position // the last agreed position, retained while the validators disagree
+	origin              time.Time // the history is dated by the monotonic time since this reading
 	lastSampleAt        time.Time
 	appliedAtLastSample uint64
 	completedCount      int
@@ -77,7 +82,7 @@ type Monitor struct {
 // New returns a monitor. For a composed protocol, the second argument lists the sub-protocols in the order in which the
 // protocol cycles through them.
 func New(protocol string, instances []string) *Monitor {
-	return &Monitor{instanceKinds: instances, state: Snapshot{Protocol: protocol}}
+	return &Monitor{instanceKinds: instances, elapsed: time.Time.Sub, state: Snapshot{Protocol: protocol}}
 }
 
 // Complete records the latency of one request.
@@ -93,10 +98,9 @@ func (m *Monitor) Complete(latency time.Duration) {
 func (m *Monitor) Sample(now time.Time, applied uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.lastSampleAt.IsZero() && now.After(m.lastSampleAt) && applied >= m.appliedAtLastSample {
-		s := Sample{
-			Time: unixSeconds(now), Throughput: float64(applied-m.appliedAtLastSample) / now.Sub(m.lastSampleAt).Seconds(),
-		}
+	at, interval := m.advanceTo(now), m.elapsed(now, m.lastSampleAt)
+	if !m.lastSampleAt.IsZero() && interval > 0 && applied >= m.appliedAtLastSample {
+		s := Sample{Time: at, Throughput: float64(applied-m.appliedAtLastSample) / interval.Seconds()}
 		if m.completedCount > 0 {
 			s.Latency = new(float64(m.totalLatency) / float64(time.Millisecond) / float64(m.completedCount))
 		}
@@ -109,9 +113,10 @@ func (m *Monitor) Sample(now time.Time, applied uint64) {
 func (m *Monitor) Observe(now time.Time, f int, validators []Validator) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	at := m.advanceTo(now)
 	s := &m.state
 	event := func(format string, args ...any) {
-		s.Events = appendBounded(s.Events, Event{unixSeconds(now), fmt.Sprintf(format, args...)}, maxEvents)
+		s.Events = appendBounded(s.Events, Event{at, fmt.Sprintf(format, args...)}, maxEvents)
 	}
 	for _, v := range validators {
 		switch {
@@ -138,6 +143,29 @@ func (m *Monitor) Observe(now time.Time, f int, validators []Validator) {
 		event("View change: leader %d", p.Leader)
 	}
 	m.lastAgreedPosition = p
+}
+
+// advanceTo returns the Unix time at which to record an entry. If the wall clock has stepped, it moves the history by
+// the same amount, so that the entries keep their order and their ages.
+func (m *Monitor) advanceTo(now time.Time) float64 {
+	if m.origin.IsZero() {
+		m.origin = now
+	}
+	expected := m.origin.Round(0).Add(m.elapsed(now, m.origin)) // Round(0) strips the monotonic reading
+	step := now.Sub(expected)
+	if step.Abs() < minClockStep {
+		return unixSeconds(expected)
+	}
+	s := &m.state
+	s.Samples, s.Events = slices.Clone(s.Samples), slices.Clone(s.Events) // snapshots share the old lists
+	for i := range s.Samples {
+		s.Samples[i].Time += step.Seconds()
+	}
+	for i := range s.Events {
+		s.Events[i].Time += step.Seconds()
+	}
+	m.origin = now
+	return unixSeconds(now)
 }
 
 // instanceKind returns the name of the sub-protocol that runs in the given instance. Instances are numbered from 1.

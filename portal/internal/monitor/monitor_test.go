@@ -61,3 +61,27 @@ func TestSamplesAreRatesInABoundedHistory(t *testing.T) {
 	require.Equal(t, []Sample{{3, 5, new(3.0)}, {4, 0, nil}}, early.Samples)
 	require.Len(t, m.Snapshot().Samples, maxSamples)
 }
+
+func TestHistoryKeepsItsAgesAcrossAWallClockStep(t *testing.T) {
+	const start, day = 1_000_000, 86_400
+	for _, step := range []int64{day, -day} {
+		m, monotonic := New("test", nil), make(map[time.Time]time.Duration)
+		m.elapsed = func(now, earlier time.Time) time.Duration { return monotonic[now] - monotonic[earlier] }
+		read := func(second, offset int64) time.Time {
+			now := time.Unix(start+second+offset, 0)
+			monotonic[now] = time.Duration(second) * time.Second
+			return now
+		}
+		m.Sample(read(0, 0), 0)
+		m.Observe(read(0, 0), 0, []Validator{{Up: true}})
+		m.Sample(read(1, 0), 5)
+		m.Observe(read(1, 0), 0, []Validator{{}})
+		before := m.Snapshot()
+		m.Sample(read(2, step), 10)
+		m.Sample(read(3, step), 15)
+		at := float64(start + step)
+		require.Equal(t, []Sample{{at + 1, 5, nil}, {at + 2, 5, nil}, {at + 3, 5, nil}}, m.Snapshot().Samples)
+		require.Equal(t, []Event{{at + 1, "Validator 0 down"}}, m.Snapshot().Events)
+		require.Equal(t, []Sample{{start + 1, 5, nil}}, before.Samples)
+	}
+}

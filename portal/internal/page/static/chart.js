@@ -113,6 +113,10 @@ export function chart(element, { series, unit = '', height = 200, marked = false
       data = data.map((column, i) => [...column.slice(1 - maxPoints), point[i] ?? null]);
       update();
     },
+    setMarks(list) {
+      marks = list.slice(-maxMarks);
+      update();
+    },
     mark(time, label) {
       if (!marks.some(m => m.time === time && m.label === label)) marks = [...marks.slice(1 - maxMarks), { time, label }];
       update();

@@ -11,20 +11,13 @@ const charts = {
   latency: chart(element('latency'), { series: ['Mean latency'], unit: 'ms', height: 210, marked: true }),
 };
 
-let marked = 0;
-
-function mark({ time, label }) {
-  for (const c of Object.values(charts)) c.mark(time, label);
-  marked = time;
-}
-
 async function draw() {
   const { samples, events } = await (await fetch('/operator/history')).json();
   for (const [name, c] of Object.entries(charts)) {
     const points = (samples ?? []).filter(s => s[name] !== null);
+    c.setMarks(events ?? []); // a step of the portal's clock changes the times of earlier events
     c.set(points.map(s => s.time), points.map(s => Math.round(10 * s[name]) / 10));
   }
-  events?.filter(e => e.time > marked).forEach(mark);
 }
 
 async function poll() {
