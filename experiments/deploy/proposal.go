@@ -8,11 +8,13 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/consensus/pacing"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/nettcp/wal"
@@ -247,6 +249,8 @@ func (p *Proposal) Changes() (lines []string) {
 			addLine("the state has no budget")
 		case s.Name == epoch.AppSetting(cluster.StoreBudgetSetting):
 			addLine("the state has a budget of %d bytes", s.Value)
+		case s.Name == pacing.Name:
+			addLine("option %q is %v", s.Name, time.Duration(s.Value))
 		default:
 			addLine("option %q is %d", s.Name, s.Value)
 		}

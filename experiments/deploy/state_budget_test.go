@@ -39,3 +39,10 @@ func TestProposalDescribesTheStateBudget(t *testing.T) {
 		require.Equal(t, []string{want}, (&Proposal{Present: present, Next: &next}).Changes())
 	}
 }
+
+func TestProposalGivesTheBundleIntervalWithAUnit(t *testing.T) {
+	present := &epoch.Record{Members: make([]epoch.Member, 1)}
+	next := *present
+	next.Settings = []epoch.Setting{{Name: "bundle_interval", Value: 350e6}}
+	require.Equal(t, []string{`option "bundle_interval" is 350ms`}, (&Proposal{Present: present, Next: &next}).Changes())
+}
