@@ -3,6 +3,7 @@
 package workloads
 
 import (
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/app/clockview"
@@ -48,6 +49,16 @@ func (w *Workload) setUpClocks(env *Env, origin protocols.Time, tick time.Durati
 			New: func() protocols.Node { return agents.NewClock(cfg) },
 		}
 	}, nil
+}
+
+// collectorRules returns the version of the rules that the collector of a generated ledger relies on. It is 1, unless
+// the genesis was amended to pause during outages like a deployed ledger.
+func collectorRules(g *market.Genesis) uint8 {
+	neverPauses := market.GenesisParam{Key: market.MaxTickMS, Value: 0}
+	if uint64(g.Rules) < market.MaxTickMS.Since() || slices.Contains(g.Params, neverPauses) {
+		return 1
+	}
+	return g.Rules
 }
 
 // clockQuorums returns the values of a collector's settings Quorum, Weak and Median for a cluster that tolerates f

@@ -421,7 +421,7 @@ func (w *Workload) setUpMarketplace(s *Spec, env *Env, o protocols.Options) erro
 	if cfg.Horizon > 0 {
 		w.timeSource, w.Due, w.Questions = worlds[0].SteadyTime, nil, nil
 	}
-	if w.Clock, err = w.setUpClocks(env, cfg.Origin, cfg.Tick, worlds[0].ReplicaKeys(), 1); err != nil {
+	if w.Clock, err = w.setUpClocks(env, cfg.Origin, cfg.Tick, worlds[0].ReplicaKeys(), collectorRules(w.Genesis)); err != nil {
 		return err
 	}
 	for i := range env.N {
