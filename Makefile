@@ -16,9 +16,11 @@ build: ## build the lab tool into bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ ./cmd/edgebft ./cmd/edgebftd
 
 # The daemon serves HTTP only without TLS, so it never negotiates HTTP/2, which nethttpomithttp2 leaves out.
-# It is also smaller without inlining in the packages that read its configuration and build its initial state.
+# It is also smaller without inlining in the packages that read its configuration, build its initial state and
+# serve its metrics.
 SETUP_PACKAGES = go.yaml.in/yaml/v3 ./experiments/scenario ./internal/format/strict ./netsim/topology ./workloads/mix \
-	./experiments/node ./internal/cluster ./workloads/market/founding ./workloads
+	./experiments/node ./internal/cluster ./workloads/market/founding ./workloads net/http \
+	./experiments/result ./netsim/profile ./experiments/floor
 edge: ## build the daemon for edge nodes into bin/: arm64 (or BOARD=arm), static, without the baseline protocols
 	CGO_ENABLED=0 GOOS=linux GOARCH=$(BOARD) GOARM=6 $(GO) build -tags nobaselines,nethttpomithttp2 -trimpath \
 		$(SETUP_PACKAGES:%=-gcflags=%=-l) -ldflags '-s -w' -o bin/edgebftd-$(BOARD) ./cmd/edgebftd
