@@ -39,7 +39,7 @@ func (sp *Space) drawClocksSchedule(seed int64, st Strategy) Schedule {
 	sp.applyFixedOptions(&s.Options)
 	s.Topology, s.Transport, s.Costs = "lan", "stream", scenario.CostsNone
 	s.Clients, s.ClientHosts = 2, 1
-	if d.oneIn(2) && sp.supportsFeatureCombinations() {
+	if d.oneIn(2) {
 		s.Gateways = new(scenario.Gateways)
 		s.Gateways.SetDefaults()
 		s.Gateways.Mode, s.Gateways.Count = "portal", int(d.between(1, 2))

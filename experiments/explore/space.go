@@ -251,8 +251,8 @@ func (sp *Space) whyUnusable(s Strategy) string {
 	if s.Name == portalsStrategy && !sp.hasMarket {
 		return "portals serve only the marketplace"
 	}
-	if s.Name == clocksStrategy && !sp.hasMarket {
-		return "only the marketplace has ledger time"
+	if s.Name == clocksStrategy && (!sp.hasMarket || !sp.supportsFeatureCombinations()) {
+		return "it runs only the marketplace, on " + strings.Join(timelyProtocols, ", ")
 	}
 	if s.Name == sessionsStrategy && !sp.supportsSessions() {
 		return "it runs only its own application, on " + strings.Join(timelyProtocols, ", ")
