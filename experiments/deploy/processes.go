@@ -21,6 +21,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/service/frontend"
 	"github.com/edgebft/edgebft/internal/system/cgroup"
 	"github.com/edgebft/edgebft/internal/system/platform"
 	"github.com/edgebft/edgebft/internal/system/proc"
@@ -407,6 +408,7 @@ func (c *Cluster) awaitOrKill(ctx context.Context, running []process) error {
 func (c *Cluster) purge() error {
 	names := []string{node.JoinedFile, node.EpochsFile, node.AddressesFile, prometheusTargetsFile, backupMetricsFile, AdministratorFile, ProposalFile, unfinishedCommandsFile, OperatorName(0), node.ScenarioFile, node.NetworkFile, node.TopologyFile, node.TraceFile, node.CAFile, node.CAKeyFile, node.GossipFile, ClientsName(0)}
 	names = append(append(names, c.followerDirs()...), followerdir.Dir, relayTargetsFile, cluster.DeviceProposalFile)
+	names = append(names, frontendTargetsFile(frontend.Portal), frontendTargetsFile(frontend.Gateway))
 	if len(c.Gateways) > 0 {
 		names = append(names, installerKeyFile)
 	}

@@ -48,6 +48,8 @@ type targetGroup struct {
 	Labels  map[string]string `json:"labels,omitempty"`
 }
 
+func frontendTargetsFile(kind frontend.Kind) string { return string(kind) + "-targets.json" }
+
 // writeFrontendTargets writes portal-targets.json or gateway-targets.json. It omits front ends that listen only on the
 // loopback interface of another machine.
 func (c *Cluster) writeFrontendTargets(kind frontend.Kind) error {
@@ -58,7 +60,7 @@ func (c *Cluster) writeFrontendTargets(kind frontend.Kind) error {
 			groups = append(groups, targetGroup{[]string{e.URL.Host}, labels})
 		}
 	}
-	file := string(kind) + "-targets.json"
+	file := frontendTargetsFile(kind)
 	if _, err := os.Stat(c.Path(file)); err != nil && len(groups) == 0 {
 		return nil
 	}

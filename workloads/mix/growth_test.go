@@ -49,6 +49,7 @@ func (c siteLife) run(t *testing.T) (reports []usage.Report, heaps []uint64) {
 	}
 	cluster := testCluster()
 	cluster.Rules = market.MaxRules()
+	runtime.GC() // pools and finalizers keep parts of an earlier test's ledger for one more collection
 	initialHeap := liveHeapBytes()
 	s := newTestHostOn(t, cfg, cluster, modelledScheme())
 	var g *Generator
