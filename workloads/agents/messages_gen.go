@@ -106,7 +106,7 @@ func (z *ClockRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Reports) >= int(zb0002) {
-		z.Reports = z.Reports[:zb0002]
+		z.Reports = (z.Reports)[:zb0002]
 	} else {
 		z.Reports = make([]ClockReport, zb0002)
 	}
