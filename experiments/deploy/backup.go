@@ -49,8 +49,8 @@ type Backup struct {
 	Tentative bool `json:"tentative"`
 	// Portals is the number of portals whose files (device descriptions and broker key) the backup includes.
 	Portals int `json:"portals"`
-	// Peers lists the chain ids of the federated ledgers that a restore of the backup freezes.
-	Peers []uint32 `json:"peers,omitempty"`
+	// Peers is the number of federated ledgers that a restore of the backup freezes.
+	Peers int `json:"peers,omitempty"`
 }
 
 // BackupOptions are the settings of a backup.

@@ -103,7 +103,7 @@ func loadBackup(path string, o *RestoreOptions, catalog *scenario.Catalog, w io.
 	}
 	b = &Backup{
 		File: path, Cluster: c.ID, Anchor: c.Anchor(), Height: signed.Applied, Epoch: uint64(len(links)), Taken: r.Taken, Bytes: r.Size, FileBytes: info.Size(), Signers: len(signed.Signers),
-		Tentative: signed.Root.IsZero(), Portals: countPortalArchives(&r.Head), Peers: activePeers(x),
+		Tentative: signed.Root.IsZero(), Portals: countPortalArchives(&r.Head), Peers: countActivePeers(x),
 	}
 	if onLoaded != nil {
 		last := c.Founding()
@@ -115,19 +115,19 @@ func loadBackup(path string, o *RestoreOptions, catalog *scenario.Catalog, w io.
 	return b, &signed, err
 }
 
-// activePeers returns the chain ids of the ledgers with which a marketplace exchanges payments.
-func activePeers(x *smr.Executor) (chains []uint32) {
+// countActivePeers returns the number of ledgers with which a marketplace exchanges payments.
+func countActivePeers(x *smr.Executor) (count int) {
 	ledger, ok := wrapper.Innermost(x.Application()).(*market.State)
 	if !ok {
-		return nil
+		return 0
 	}
 	view := ledger.Federation()
 	for _, pair := range view.Peers() {
 		if pair.Local == view.Chain() && !view.Peer(pair).Frozen {
-			chains = append(chains, pair.Remote)
+			count++
 		}
 	}
-	return chains
+	return count
 }
 
 // RestoreOptions specify where the new cluster runs. Its other settings come from the old cluster.

@@ -176,10 +176,10 @@ func ClusterRestore(w IO, o RestoreOptions) error {
 	if err != nil {
 		return err
 	}
-	if len(b.Peers) > 0 {
+	if b.Peers > 0 {
 		fmt.Fprintf(w.Err, "warning: this ledger belongs to a federation, and the new cluster permanently freezes its peers "+
-			"(chains %s). No payment passes until the administrators reconnect it; see docs/operations/federation.md#restore\n",
-			strings.Trim(fmt.Sprint(b.Peers), "[]"))
+			"(%d in total). No payment passes until the administrators reconnect it; see docs/operations/federation.md#restore\n",
+			b.Peers)
 	}
 	missing := missingKeyFiles(o.Dir, len(c.Replicas))
 	if w.JSON {

@@ -115,7 +115,7 @@ func TestRestoredLedgersJoinAgain(t *testing.T) {
 		restored.kill()
 		require.NoError(t, os.Rename(filepath.Join(restored.dir, "c"), filepath.Join(restored.dir, "lost")))
 		require.Contains(t, restored.run(exit.OK, "cluster restore backup c --cluster lost --keys keys"),
-			fmt.Sprintf("freezes its peers (chains %d)", other.chain))
+			"freezes its peers (1 in total)")
 		restored.restart()
 		require.NotEqual(t, formerChain, restored.chain)
 		require.Contains(t, restored.run(exit.OK, "portal federation status --portal %s", restored.portal.URL()),
