@@ -79,6 +79,8 @@ type Directory struct {
 	Authorities []*x509.Certificate
 	// Replicas lists the replicas in the order of their ids, from 0 to n-1.
 	Replicas []Member
+	// Current lists the replicas that are members in the latest known epoch; nil means all of Replicas.
+	Current protocols.Group
 	// Clients lists the client processes, each with the range of ids granted to it, in ascending order.
 	Clients []Member
 }

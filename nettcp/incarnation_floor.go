@@ -17,7 +17,7 @@ import (
 // A client process can lose its stored incarnation, for example with its SD card. Its clock then gives too low an
 // incarnation if that clock is behind now, or was ahead earlier. Each replica's hello therefore states the highest
 // incarnation that the replica has executed for the process. The process starts its clients above the floor: the
-// highest incarnation that a majority of the replicas has reached. Byzantine replicas cannot inflate that number.
+// highest incarnation that a majority of the members has reached. Byzantine replicas cannot inflate that number.
 
 // floorTimeout is how long the clients' start waits for the replicas' hellos.
 const floorTimeout = 2 * time.Second
@@ -68,6 +68,7 @@ func (h *Host) lastIncarnationOf(ctx context.Context, m *Member) (last uint32, r
 // incarnationFloor collects the replicas' reports in a client process.
 type incarnationFloor struct {
 	mu        sync.Mutex
+	members   map[protocols.NodeID]bool // only the reports of current members count
 	reports   map[protocols.NodeID]uint32
 	own       uint32 // the incarnation of this process's clients
 	isStarted bool   // the clients use "own", so it can no longer be raised
@@ -80,7 +81,13 @@ func (h *Host) confirmIncarnation(boot protocols.Boot) func() protocols.Boot {
 	if h.cfg.Control != nil || h.isLeaf() || hasAdversary { // Byzantine clients choose their own timestamps
 		return func() protocols.Boot { return boot }
 	}
-	f := &incarnationFloor{reports: make(map[protocols.NodeID]uint32), own: boot.Incarnation}
+	f := &incarnationFloor{
+		members: make(map[protocols.NodeID]bool), reports: make(map[protocols.NodeID]uint32), own: boot.Incarnation,
+	}
+	for _, m := range h.cfg.Directory.Replicas {
+		current := h.cfg.Directory.Current
+		f.members[m.First] = current == nil || slices.Contains(current, m.First)
+	}
 	h.incarnationFloor = f
 	return sync.OnceValue(func() protocols.Boot {
 		select {
@@ -95,47 +102,57 @@ func (h *Host) confirmIncarnation(boot protocols.Boot) func() protocols.Boot {
 	})
 }
 
-// onIncarnationReport handles hello.receiverIncarnation. If the clients already run below the floor, the host fails.
+// onIncarnationReport handles hello.receiverIncarnation.
 func (h *Host) onIncarnationReport(from *peer, incarnation uint32) {
-	if h.incarnationFloor != nil && from.member.First.IsReplica() && !h.raiseFloor(from.member.First, incarnation) {
+	h.updateFloor(func(f *incarnationFloor) { f.reports[from.member.First] = min(incarnation, math.MaxUint32-2) })
+}
+
+// onMembershipChange updates the replicas whose reports count.
+func (h *Host) onMembershipChange(peers []protocols.Peer) {
+	h.updateFloor(func(f *incarnationFloor) {
+		for _, p := range peers {
+			f.members[p.ID] = p.ID.IsReplica() && !p.Left
+		}
+	})
+}
+
+// updateFloor applies a change. Before the clients have started, it then raises their incarnation above the floor.
+// Afterwards, it can only store the floor for the next process, and fail the host.
+func (h *Host) updateFloor(change func(*incarnationFloor)) {
+	f := h.incarnationFloor
+	if f == nil {
+		return
+	}
+	f.mu.Lock()
+	change(f)
+	floor := f.floorIfMissingAre(0)
+	isStale := f.isStarted && floor > f.own
+	if !f.isStarted && floor >= f.own {
+		f.own = floor + 1
+		h.storeIncarnation(f.own)
+	} else if isStale {
+		h.storeIncarnation(floor)
+	}
+	if f.floorIfMissingAre(math.MaxUint32) < f.own { // the missing reports cannot matter
+		f.known.Set()
+	}
+	f.mu.Unlock()
+	if isStale {
 		h.onFailed(fmt.Errorf("%s: %w", h.self, errStaleIncarnation))
 	}
 }
 
-// raiseFloor records a replica's report. Before the clients have started, it raises their incarnation above the floor.
-// Afterwards, it can only store the floor for the next process, and returns false if that was necessary.
-func (h *Host) raiseFloor(replica protocols.NodeID, incarnation uint32) bool {
-	f, peers := h.incarnationFloor, h.replicaPeers()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.reports[replica] = min(incarnation, math.MaxUint32-2)
-	floor := f.floorIfMissingAre(0, peers)
-	switch {
-	case !f.isStarted && floor >= f.own:
-		f.own = floor + 1
-		h.storeIncarnation(f.own)
-	case floor > f.own:
-		h.storeIncarnation(floor)
-		return false
-	}
-	if f.floorIfMissingAre(math.MaxUint32, peers) < f.own { // the missing reports cannot matter
-		f.known.Set()
-	}
-	return true
-}
-
-// floorIfMissingAre returns the floor, assuming the given report for each current replica that has not reported.
-func (f *incarnationFloor) floorIfMissingAre(assumed uint32, peers []*peer) uint32 {
+// floorIfMissingAre returns the floor, assuming the given report for each member that has not reported.
+func (f *incarnationFloor) floorIfMissingAre(assumed uint32) uint32 {
 	var all []uint32
-	for _, p := range peers {
-		if p == nil || p.membership.Load() != peerActive {
-			continue
-		}
-		report, ok := f.reports[p.member.First]
+	for id, isMember := range f.members {
+		report, ok := f.reports[id]
 		if !ok {
 			report = assumed
 		}
-		all = append(all, report)
+		if isMember {
+			all = append(all, report)
+		}
 	}
 	if len(all) == 0 {
 		return assumed

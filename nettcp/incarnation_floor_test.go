@@ -47,3 +47,28 @@ func TestIncarnationFloorNeedsAMajority(t *testing.T) {
 		require.Equal(t, row.fails || row.want > own, Lived(cfg.Identity.Dir), "%s: a raised floor is stored", name)
 	}
 }
+
+// The directory of an old cluster lists more former replicas than members.
+func TestIncarnationFloorIgnoresFormerReplicas(t *testing.T) {
+	for _, knowsMembers := range []bool{true, false} {
+		cfg := newCluster(t, 7, nil, 1).hostConfig(protocols.FirstClient)
+		var failure error
+		cfg.Failed = func(err error) { failure = err }
+		if knowsMembers {
+			cfg.Directory.Current = protocols.Group{4, 5, 6}
+		}
+		h, err := New(cfg)
+		require.NoError(t, err)
+		awaitBoot := h.confirmIncarnation(protocols.Boot{Incarnation: 100})
+		h.onIncarnationReport(h.replicaPeer(5), 500)
+		h.onIncarnationReport(h.replicaPeer(6), 500)
+		require.Equal(t, knowsMembers, h.incarnationFloor.known.IsSet())
+		if knowsMembers {
+			require.EqualValues(t, 501, awaitBoot().Incarnation)
+			continue
+		}
+		h.incarnationFloor.isStarted = true
+		h.onMembershipChange([]protocols.Peer{{ID: 0, Left: true}, {ID: 1, Left: true}, {ID: 2, Left: true}, {ID: 3, Left: true}})
+		require.ErrorIs(t, failure, errStaleIncarnation)
+	}
+}

@@ -83,7 +83,10 @@ func (h *Host) replicaPeer(id protocols.NodeID) *peer {
 }
 
 // Admit implements protocols.PeerEnv.
-func (e *env) Admit(peers []protocols.Peer) { e.lane.h.admitPeers(peers) }
+func (e *env) Admit(peers []protocols.Peer) {
+	e.lane.h.admitPeers(peers)
+	e.lane.h.onMembershipChange(peers)
+}
 
 // admitPeers applies membership updates and connects to new replicas.
 func (h *Host) admitPeers(peers []protocols.Peer) {

@@ -231,6 +231,11 @@ func (x *reconfigurer) replace(oldest protocols.NodeID) {
 	}
 	self := x.dir.Clients[1].First
 	cfg := x.hostConfig(self)
+	directory := *cfg.Directory
+	for _, m := range plan.Add {
+		directory.Current = append(directory.Current, m.ID)
+	}
+	cfg.Directory = &directory
 	cfg.Identity.Dir = x.storageDir // gives each incarnation its own timestamps
 	h, err := New(cfg)
 	require.NoError(x.t, err)

@@ -218,6 +218,9 @@ func (c *Cluster) Directory() (*nettcp.Directory, error) {
 	if err != nil {
 		return nil, c.doc.Errorf("", "%w", err)
 	}
+	if len(c.links) > 0 {
+		d.Current = c.Record().Group()
+	}
 	for i, g := range c.Gateways {
 		if !HasScenarioPortals(c) { // a portal uses this address for HTTPS instead
 			d.Member(c.scenario.GatewayIDs(i)[0]).Address = g.Address
