@@ -62,7 +62,8 @@ func queryFrom(sources []*net.IPNet, group netip.AddrPort, name dnsmessage.Name)
 				return
 			}
 			context.AfterFunc(ctx, func() { _ = socket.Close() })
-			if found[i] = querySocket(socket, source, group, name); found[i] != nil {
+			found[i] = querySocket(socket, source, group, name)
+			if found[i] != nil {
 				time.AfterFunc(extraAnswerWait, cancel)
 			}
 		})
