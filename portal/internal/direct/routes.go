@@ -14,6 +14,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"golang.org/x/text/unicode/norm"
+
 	"github.com/edgebft/edgebft/internal/system/httpserver"
 )
 
@@ -59,8 +61,11 @@ func parseRoute(text string) (r Route, err error) {
 			return r, fmt.Errorf("the method must be one of %s", strings.Join(allowedMethods, ", "))
 		}
 	}
-	if strings.ContainsAny(target, "*?#{") {
-		return r, errors.New("a route has no wildcard or query; it covers its path and everything below it")
+	if found := placeholderPattern.FindString(target); found != "" {
+		found = strings.TrimSuffix(found, "/")
+		c := found[len(found)-1]
+		return r, fmt.Errorf("a route has no placeholder, wildcard or query; it covers its path and everything below it, "+
+			"so end it before that segment, or list each path; for a literal %q, write %%%02X", c, c)
 	}
 	if r.Path, err = url.PathUnescape(strings.TrimSpace(target)); err != nil {
 		return r, err
@@ -78,6 +83,10 @@ func parseRoute(text string) (r Route, err error) {
 	return r, nil
 }
 
+// placeholderPattern matches the patterns of common routers, such as :id, <id>, [id], {id}, $id, (.+) and MQTT's +.
+// Read literally, such a route would match no request, and a shorter route would apply instead.
+var placeholderPattern = regexp.MustCompile(`[*?#{}<>\[\]$^|]|[^[:alnum:]]:|/\(|/\+(/|$)`)
+
 var allowedMethods = []string{
 	http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete,
 	http.MethodOptions,
@@ -93,9 +102,9 @@ func isUnambiguousPath(path string) bool {
 }
 
 // foldPath normalises a path. Two paths have the same result if a case-insensitive server or file system would treat
-// them as equal.
+// them as equal, or one that ignores how accents are composed.
 func foldPath(path string) string {
-	path = strings.Map(func(r rune) rune { return unicode.ToLower(unicode.ToUpper(r)) }, path)
+	path = strings.Map(func(r rune) rune { return unicode.ToLower(unicode.ToUpper(r)) }, norm.NFD.String(path))
 	if !strings.ContainsAny(path, ". ") { // avoid allocating, because each request folds the paths of all routes
 		return path
 	}

@@ -4,6 +4,7 @@ package direct
 
 import (
 	"errors"
+	"fmt"
 	"net/url"
 	"path"
 	"strings"
@@ -12,14 +13,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const testRoutes = "/=free,/shop=2,GET /shop=3,/shop/sample=1,post /valve/=owner"
+const testRoutes = "/=free,/shop=2,GET /shop=3,/shop/sample=1,post /valve/=owner,/café=4"
 
 // outcomes maps each request to its expected price, or to the HTTP status with which it is refused.
 var outcomes = map[string]int{
 	"GET /": 0, "GET /shopping": 0, "PUT /shop": 2, "GET /shop/": 3, "HEAD /shop/x": 3, "GET /%73hop": 3,
 	"GET /shop/sample/x?/../": 1, "GET http://other.invalid/shop": 3,
 	"GET /valve": 404, "GET /SHOP": 404, "GET /ſhop": 404, "GET /shop.": 404, "GET /shop%20/x": 404, "TRACE /": 404,
-	"get /shop": 404, "POST /.edgebft/terms": 404,
+	"GET /caf%C3%A9": 4, "GET /cafe%CC%81": 404, "get /shop": 404, "POST /.edgebft/terms": 404,
 	"GET /..": 400, "GET /x/%2e%2e/shop": 400, "GET /./shop": 400, "GET //shop": 400, "GET /shop%2Fsample": 400,
 	`GET /x\..\shop`: 400, "GET /shop;x": 400, "GET /%2573hop": 400, "GET /shop%00": 400, "GET /%c0%ae": 400,
 	"GET /shop%3F": 400, "GET /shop#": 400, "OPTIONS *": 400,
@@ -47,6 +48,25 @@ func TestParseRoutesGivesReasons(t *testing.T) {
 		_, err := ParseRoutes(list)
 		require.ErrorContains(t, err, want, list)
 	}
+}
+
+func TestPlaceholdersAreRefusedUnlessEncoded(t *testing.T) {
+	for segment, remedy := range map[string]string{
+		":id": "%3A", "a.:ext": "%3A", "<id>": "%3C", "<int:id>": "%3C", "[id]": "%5B", "{id}": "%7B", "$id": "%24",
+		"(.+)": "%28", "+": "%2B", "*": "%2A", "a|b": "%7C",
+	} {
+		_, err := ParseRoutes("/valves/" + segment + "/open=owner")
+		require.ErrorContains(t, err, "write "+remedy, segment)
+		var encoded strings.Builder
+		for _, c := range []byte(segment) {
+			fmt.Fprintf(&encoded, "%%%02X", c)
+		}
+		routes, err := ParseRoutes("/valves/" + encoded.String() + "=owner")
+		require.NoError(t, err)
+		require.Equal(t, "/valves/"+segment, routes[0].Path)
+	}
+	_, err := ParseRoutes("/v1/valve:open=1,/Things(1)=1,/c++=1,/@alice=1")
+	require.NoError(t, err)
 }
 
 // FuzzRoutes resolves each accepted path as a lenient upstream would. The resolved path must stay below the upstream's

@@ -3,24 +3,41 @@
 package direct
 
 import (
+	"crypto"
+	"crypto/ecdsa"
 	"crypto/ed25519"
-	"crypto/rand"
+	"crypto/elliptic"
+	"crypto/hkdf"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"errors"
+	"fmt"
+	"math/big"
+	"slices"
+	"sync"
 	"time"
 )
 
-// selfSignedCertificate returns a certificate for the Ed25519 key with the given seed. Peers read only its public key
-// and ignore the validity period, so neither side needs a correct clock.
+// selfSignedCertificate returns a certificate for the Ed25519 key with the given seed.
 func selfSignedCertificate(seed [32]byte) []tls.Certificate {
-	key := ed25519.NewKeyFromSeed(seed[:])
+	return certificateFor(ed25519.NewKeyFromSeed(seed[:]))
+}
+
+// certificateFor returns a self-signed certificate. Peers read only its public key and ignore the validity period, so
+// neither side needs a correct clock. A key always has the same certificate, so a browser's exception stays valid.
+func certificateFor(key crypto.Signer) []tls.Certificate {
+	public, err := x509.MarshalPKIXPublicKey(key.Public())
+	if err != nil {
+		panic(err) // both key types are supported
+	}
+	serial := sha256.Sum256(public)
 	template := &x509.Certificate{
-		Subject:   pkix.Name{CommonName: "edgebft"},
+		SerialNumber: new(big.Int).SetBytes(serial[:16]), Subject: pkix.Name{CommonName: "edgebft"},
 		NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC),
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	der, err := x509.CreateCertificate(nil, template, template, key.Public(), key) // nil selects RFC 6979 for ECDSA
 	if err != nil {
 		panic(err) // the template is constant
 	}
@@ -29,10 +46,46 @@ func selfSignedCertificate(seed [32]byte) []tls.Certificate {
 
 // ServerTLS returns a device's TLS configuration, which accepts any client key. The HTTP handler checks the key (see
 // PeerKey) instead, so that a rejected caller receives a reason.
+//
+// A client that lacks Ed25519 or TLS 1.3 gets an anonymous connection with an ECDSA certificate. Payers reject that
+// certificate, because it does not have the device's key.
 func ServerTLS(seed [32]byte) *tls.Config {
+	anonymous := sync.OnceValue(func() *tls.Config { return anonymousServerTLS(seed) })
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: selfSignedCertificate(seed), ClientAuth: tls.RequestClientCert,
 		SessionTicketsDisabled: true,
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			if slices.Contains(hello.SignatureSchemes, tls.Ed25519) &&
+				slices.Contains(hello.SupportedVersions, tls.VersionTLS13) {
+				return nil, nil
+			}
+			return anonymous(), nil
+		},
+	}
+}
+
+// anonymousServerTLS returns the configuration for browsers and for the TLS libraries of microcontrollers. It requests
+// no client certificate.
+func anonymousServerTLS(seed [32]byte) *tls.Config {
+	return &tls.Config{
+		MinVersion: tls.VersionTLS12, Certificates: certificateFor(deriveECDSAKey(seed)), SessionTicketsDisabled: true,
+		CipherSuites: []uint16{
+			tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
+			tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
+		},
+	}
+}
+
+// deriveECDSAKey returns a P-256 key that reveals nothing about the seed.
+func deriveECDSAKey(seed [32]byte) *ecdsa.PrivateKey {
+	for attempt := 0; ; attempt++ { // one in 2^32 values is out of range
+		scalar, err := hkdf.Key(sha256.New, seed[:], nil, fmt.Sprint("edgebft anonymous TLS ", attempt), 32)
+		if err != nil {
+			panic(err) // the length is constant
+		}
+		if key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), scalar); err == nil {
+			return key
+		}
 	}
 }
 
