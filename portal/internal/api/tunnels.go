@@ -41,6 +41,6 @@ func (s *server) openTunnel(w http.ResponseWriter, r *http.Request) {
 		})
 	default:
 		defer s.tunnelLimits.release(client)
-		writeRefusal(w, s.options.Relay.Tunnel(w, r, seller))
+		writeRefusal(w, s.options.Relay.Tunnel(w, r, seller, client))
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
+	"github.com/edgebft/edgebft/portal/internal/quota"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -34,6 +35,7 @@ type Seller struct {
 	done           <-chan struct{}
 	loginConfirmed chan struct{} // closed once the reply to the login is sent; no request may precede that reply
 	tunnelCount    atomic.Int32
+	pendingTunnels *quota.Table[string] // by the payer's address
 
 	mu             sync.Mutex
 	lastRequestID  uint64
@@ -62,6 +64,7 @@ func (r *Relay) Serve(w http.ResponseWriter, request *http.Request, device marke
 	s := &Seller{
 		Offer: Offer{device, payee, l.Price, l.Calls}, key: key, conn: c, done: ctx.Done(),
 		pendingReplies: make(map[uint64]chan *Reply), loginConfirmed: make(chan struct{}),
+		pendingTunnels: quota.New[string](maxPendingTunnelsPerAddress),
 	}
 	if old := r.add(s); old != nil {
 		_ = old.conn.Close()

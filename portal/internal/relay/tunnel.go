@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gorilla/websocket"
@@ -22,16 +23,24 @@ import (
 // portal.
 const (
 	maxTunnelsPerDevice = 256
-	maxIdleTime         = 5 * time.Minute
-	chunkSize           = 20 << 10 // holds a TLS record
+	// A device joins tunnels at a limited rate. This limit keeps one address from filling the device's queue.
+	maxPendingTunnelsPerAddress = 4
+	maxIdleTime                 = 5 * time.Minute
+	chunkSize                   = 20 << 10 // holds a TLS record
 )
 
 // Tunnel connects a payer's WebSocket request to a device, and forwards data until either side disconnects. If Tunnel
 // returns a Refusal, the caller must write the HTTP response.
-func (r *Relay) Tunnel(w http.ResponseWriter, request *http.Request, s *Seller) *Refusal {
+func (r *Relay) Tunnel(w http.ResponseWriter, request *http.Request, s *Seller, payerAddress string) *Refusal {
 	if !websocket.IsWebSocketUpgrade(request) {
 		return Refuse(http.StatusBadRequest, "a tunnel is a WebSocket; a reverse proxy must pass the Upgrade header")
 	}
+	release, err := s.pendingTunnels.Acquire(request.Context(), payerAddress, 1)
+	if err != nil {
+		return Refuse(http.StatusServiceUnavailable, "the device has not joined your earlier tunnels; retry later")
+	}
+	endTurn := sync.OnceFunc(release)
+	defer endTurn()
 	defer s.tunnelCount.Add(-1)
 	if s.tunnelCount.Add(1) > maxTunnelsPerDevice {
 		return Refuse(http.StatusTooManyRequests, "the device already has %d tunnels; retry later", maxTunnelsPerDevice)
@@ -41,6 +50,7 @@ func (r *Relay) Tunnel(w http.ResponseWriter, request *http.Request, s *Seller) 
 	token := rand.Text()
 	r.tunnelEndsByToken.Store(token, deviceEnd)
 	s.Call(request.Context(), &Request{Tunnel: token})
+	endTurn()
 	if _, unused := r.tunnelEndsByToken.LoadAndDelete(token); unused {
 		return Refuse(http.StatusServiceUnavailable, "the device did not accept the tunnel; retry later")
 	}

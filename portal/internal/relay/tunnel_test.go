@@ -29,7 +29,7 @@ func TestTunnelDeliversEverythingBeforeItCloses(t *testing.T) {
 		case "seller":
 			r.Serve(w, request, market.ID{}, auth.RealApp().Public(seed), 2)
 		case "tunnel":
-			refusal = r.Tunnel(w, request, r.Seller(2))
+			refusal = r.Tunnel(w, request, r.Seller(2), "")
 		default:
 			refusal = r.Join(w, request, last)
 		}
@@ -70,6 +70,14 @@ func TestTunnelDeliversEverythingBeforeItCloses(t *testing.T) {
 		require.ErrorContains(t, err, "no payer is waiting")
 	}
 	testenv.Eventually(t, "the end of both tunnels", func() bool { return r.Seller(2).tunnelCount.Load() == 0 })
+	release, err := r.Seller(2).pendingTunnels.Acquire(ctx, "busy", maxPendingTunnelsPerAddress)
+	require.NoError(t, err)
+	defer release()
+	gone, cancel := context.WithCancel(ctx)
+	cancel()
+	upgrade := httptest.NewRequestWithContext(gone, http.MethodGet, "/", nil)
+	upgrade.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}}
+	require.ErrorContains(t, r.Tunnel(nil, upgrade, r.Seller(2), "busy"), "earlier tunnels")
 	r.Seller(2).tunnelCount.Store(maxTunnelsPerDevice)
 	_, err = DialTunnel(ctx, server.URL, market.ID{})
 	require.ErrorContains(t, err, "already has")
