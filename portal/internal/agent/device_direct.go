@@ -132,16 +132,23 @@ func (s *seller) serveDirect(ctx context.Context, e endpoint) error {
 	return server.Serve(s.Key, s.tunnels, e.listener)
 }
 
+// decodeDirectPromise reads a promise in the format of the portal's API.
+func decodeDirectPromise(body io.Reader, channel direct.ID) (market.Promise, error) {
+	var in struct {
+		Cum       uint64 `json:",string"`
+		Signature string
+	}
+	err := json.NewDecoder(io.LimitReader(body, 1<<10)).Decode(&in)
+	p := market.Promise{Channel: market.ID(channel), Cum: in.Cum}
+	err = cmp.Or(err, direct.FromHex(p.Sig[:], []byte(in.Signature)))
+	return p, err
+}
+
 // directPromiseHandler serves the requests for single readings, in the format of the portal's API.
 func (s *seller) directPromiseHandler(device direct.ID, closing bool) paywall.ChannelHandler {
 	return func(r *http.Request, id direct.ID, caller direct.Key) (any, error) {
-		var in struct {
-			Cum       uint64 `json:",string"`
-			Signature string
-		}
-		err := json.NewDecoder(io.LimitReader(r.Body, 1<<10)).Decode(&in)
-		p := market.Promise{Channel: market.ID(id), Cum: in.Cum}
-		if err = cmp.Or(err, direct.FromHex(p.Sig[:], []byte(in.Signature))); err != nil {
+		p, err := decodeDirectPromise(r.Body, id)
+		if err != nil {
 			return nil, httpserver.BadRequest.With("invalid promise: %v", err)
 		}
 		c, err := s.ledgerView.Channel(r.Context(), id, caller, p.Cum)

@@ -3,6 +3,8 @@
 package agent
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -24,6 +26,20 @@ func TestDeviceChecksItsEndpoint(t *testing.T) {
 	} {
 		require.ErrorContains(t, d.Check(), want)
 	}
+}
+
+func FuzzDirectPromise(f *testing.F) {
+	const format = `{"cum": "%d", "signature": "%x"}`
+	f.Add(fmt.Sprintf(format, 3, [64]byte{1}))
+	f.Fuzz(func(t *testing.T, body string) {
+		p, err := decodeDirectPromise(strings.NewReader(body), direct.ID{1})
+		if err != nil {
+			return
+		}
+		again, err := decodeDirectPromise(strings.NewReader(fmt.Sprintf(format, p.Cum, p.Sig)), direct.ID{1})
+		require.NoError(t, err)
+		require.Equal(t, p, again)
+	})
 }
 
 func TestListingLeavesTheRestOfADescription(t *testing.T) {

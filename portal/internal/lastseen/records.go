@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/system/httpserver"
@@ -172,7 +173,7 @@ func (v *View) readChannel(ctx context.Context, id direct.ID) (Channel, time.Tim
 
 // Self returns the device's records, together with a Problem if the device must not trade.
 func (v *View) Self(ctx context.Context) (Self, error) {
-	r, err := v.self.get(ctx, v.loadDeviceID(), nil)
+	r, err := v.self.get(ctx, v.loadDeviceID(), nil, nil)
 	switch {
 	case err != nil:
 	case r.Value.Revoked:
@@ -184,9 +185,9 @@ func (v *View) Self(ctx context.Context) (Self, error) {
 }
 
 // Caller returns the account that has the given key. The error is a Problem if no account has the key, or if the key
-// belongs to a revoked device.
-func (v *View) Caller(ctx context.Context, key direct.Key) (Caller, error) {
-	r, err := v.callers.get(ctx, key, nil)
+// belongs to a revoked device. Anyone can create keys, so the lookups are rate-limited by the caller's address.
+func (v *View) Caller(ctx context.Context, key direct.Key, from netip.Addr) (Caller, error) {
+	r, err := v.callers.get(ctx, key, from, nil)
 	switch {
 	case err != nil:
 	case r.Value.Account == 0:
@@ -202,7 +203,7 @@ func (v *View) Caller(ctx context.Context, key direct.Key) (Caller, error) {
 // must not accept a promise for the cumulative amount cum. The record is zero if the channel is unknown or was opened
 // with another key.
 func (v *View) Channel(ctx context.Context, id direct.ID, payer direct.Key, cum uint64) (Channel, error) {
-	r, err := v.channels.get(ctx, id, func(r record[Channel]) bool {
+	r, err := v.channels.get(ctx, id, payer, func(r record[Channel]) bool {
 		return cum <= r.Value.Deposit && checkAge(r.Seen, r.Value.SettleMS) == nil
 	})
 	self, _ := v.Self(ctx)
@@ -228,7 +229,8 @@ func (v *View) Channel(ctx context.Context, id direct.ID, payer direct.Key, cum 
 // CheckPeriod returns a Problem if the device must not accept promises on a channel with the given settlement period.
 // It is meant for a channel that the portal has just reported as open.
 func (v *View) CheckPeriod(ctx context.Context, settleMS uint64) error {
-	r, err := v.self.get(ctx, v.loadDeviceID(), func(r record[Self]) bool { return checkAge(r.Seen, settleMS) == nil })
+	r, err := v.self.get(ctx, v.loadDeviceID(), nil,
+		func(r record[Self]) bool { return checkAge(r.Seen, settleMS) == nil })
 	return cmp.Or(err, r.Value.checkSettlePeriod(settleMS), checkAge(r.Seen, settleMS))
 }
 

@@ -23,6 +23,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/portal/internal/direct"
+	"github.com/edgebft/edgebft/portal/internal/quota"
 )
 
 const (
@@ -79,10 +80,14 @@ type table[K, V comparable] struct {
 	// record that should not be cached.
 	read    func(context.Context, K) (V, time.Time, error)
 	limiter *rate.Limiter
+	// turns admits one read per requester to the limiter's queue, so that one requester cannot fill that queue.
+	turns *quota.Table[any]
 }
 
 func newTable[K, V comparable](v *View, read func(context.Context, K) (V, time.Time, error)) table[K, V] {
-	return table[K, V]{v, make(map[K]*record[V]), read, rate.NewLimiter(readsPerSecond, 2*readsPerSecond)}
+	return table[K, V]{
+		v, make(map[K]*record[V]), read, rate.NewLimiter(readsPerSecond, 2*readsPerSecond), quota.New[any](1),
+	}
 }
 
 // New returns an empty view for the device with the given public key. If the directory dir exists, the view is saved
@@ -106,16 +111,15 @@ func (v *View) Start(ctx context.Context, device direct.ID) error {
 }
 
 // get returns the record for a key. It reads the ledger if the record is not cached, if a recheck is due, or if the
-// callback "sufficient" returns false for the cached record.
-func (t *table[K, V]) get(ctx context.Context, key K, sufficient func(record[V]) bool) (record[V], error) {
+// callback "sufficient" returns false for the cached record. The read counts against the requester.
+func (t *table[K, V]) get(ctx context.Context, key K, requester any, sufficient func(record[V]) bool,
+) (record[V], error) {
 	t.recheck(ctx, key)
 	r, known := t.getAndMarkUsed(key)
 	if known && (sufficient == nil || sufficient(r)) {
 		return r, nil
 	}
-	wait, cancel := context.WithTimeout(ctx, recheckTimeout)
-	defer cancel()
-	if t.limiter.Wait(wait) != nil {
+	if t.awaitTurn(ctx, requester) != nil {
 		return r, httpserver.Unavailable.With("the device is busy with new callers; retry later")
 	}
 	err := t.readAndStore(context.WithoutCancel(ctx), key, readTimeout)
@@ -124,6 +128,18 @@ func (t *table[K, V]) get(ctx context.Context, key K, sufficient func(record[V])
 	}
 	return r, httpserver.Unavailable.With(
 		"the device cannot reach the ledger, and has not seen this key or channel before; retry later")
+}
+
+// awaitTurn waits until the rate limit allows a read for the requester.
+func (t *table[K, V]) awaitTurn(ctx context.Context, requester any) error {
+	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
+	defer cancel()
+	release, err := t.turns.Acquire(ctx, requester, 1)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return t.limiter.Wait(ctx)
 }
 
 func (t *table[K, V]) getAndMarkUsed(key K) (_ record[V], known bool) {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"sync"
@@ -44,7 +45,7 @@ func runWithFixture(t *testing.T, name string, test func(*fixture)) {
 func (f *fixture) pay() error {
 	key := ledgertest.Key(ledgertest.Payer)
 	_, self := f.view.Self(f.Context())
-	_, caller := f.view.Caller(f.Context(), key)
+	_, caller := f.view.Caller(f.Context(), key, netip.Addr{})
 	_, channel := f.view.Channel(f.Context(), ledgertest.ChannelID, key, 1)
 	return cmp.Or(self, caller, channel)
 }
@@ -158,13 +159,29 @@ func TestViewLimitsReads(t *testing.T) {
 		f.Reads.Store(0)
 		var calls sync.WaitGroup
 		for i := range byte(200) {
-			calls.Go(func() { _, _ = f.view.Caller(f.Context(), direct.Key{i, 1}) })
+			calls.Go(func() { _, _ = f.view.Caller(f.Context(), direct.Key{i, 1}, netip.Addr{}) })
 		}
 		synctest.Wait()
 		require.NoError(f, f.pay())
 		calls.Wait()
 		require.LessOrEqual(f, f.Reads.Load(), int64(4*readsPerSecond))
 		require.Len(f, f.view.callers.records, 1)
+	})
+	runWithFixture(t, "one stranger blocks no other requester", func(f *fixture) {
+		var calls sync.WaitGroup
+		defer calls.Wait()
+		for i := range byte(200) {
+			calls.Go(func() { _, _ = f.view.Caller(f.Context(), direct.Key{i, 1}, netip.IPv6Loopback()) })
+			calls.Go(func() { _, _ = f.view.Channel(f.Context(), direct.ID{i, 1}, ledgertest.Key(ledgertest.Stranger), 0) })
+		}
+		synctest.Wait()
+		f.Set(ledgertest.ChannelPath, "deposit", "20000")
+		var caller error
+		var lookup sync.WaitGroup
+		lookup.Go(func() { _, caller = f.view.Caller(f.Context(), ledgertest.Key(ledgertest.Stranger), netip.Addr{}) })
+		_, channel := f.view.Channel(f.Context(), ledgertest.ChannelID, ledgertest.Key(ledgertest.Payer), 20000)
+		lookup.Wait()
+		require.NoError(f, cmp.Or(caller, channel))
 	})
 	runWithFixture(t, "outage", func(f *fixture) {
 		f.Down.Store(true)

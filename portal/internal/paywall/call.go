@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"strconv"
@@ -17,15 +16,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-const (
-	bodyTimeout = time.Minute
-	// Bodies of up to smallBodyBytes bytes bypass the memory budgets, so that slow uploads cannot delay small requests
-	// such as commands to the device.
-	smallBodyBytes = 16 << 10
-	// maxRetryTransitTime is the longest time that a retried request is assumed to take from the caller to the device,
-	// including connection setup.
-	maxRetryTransitTime = 15 * time.Second
-)
+// maxRetryTransitTime is the longest time that a retried request is assumed to take from the caller to the device,
+// including connection setup.
+const maxRetryTransitTime = 15 * time.Second
 
 // call holds the state of one HTTP request to the device. A retry is a separate call.
 type call struct {
@@ -37,8 +30,9 @@ type call struct {
 	caller      callerIdentity
 	route       direct.Route
 	body        []byte
-	releaseBody func()
-	journal     *journal // nil without an account or an idempotency key
+	reservation *reservation // nil unless the body is large
+	paymentErr  error        // if set, the body was discarded, and entry.Request has the request's digest
+	journal     *journal     // nil without an account or an idempotency key
 	entry       journalEntry
 	promise     market.Promise
 }
@@ -50,6 +44,9 @@ func (c *call) serve() (err error) {
 	}
 	defer c.freeBody()
 	if err := c.readBody(); err != nil {
+		return err
+	}
+	if err := c.rejectSmuggling(); err != nil {
 		return err
 	}
 	// Authorize again, because a device may have been revoked or sold during the upload.
@@ -70,7 +67,10 @@ func (c *call) serveAtMostOnce() (err error) {
 		return err
 	}
 	defer c.journals.release(c.journal)
-	c.entry = journalEntry{Key: digestOf(key, nil), Request: digestOf(c.r.Method+" "+c.r.URL.RequestURI(), c.body)}
+	c.entry.Key = digestOf(key, nil)
+	if c.paymentErr == nil {
+		c.entry.Request = digestOf(c.requestLine(), c.body)
+	}
 	unlock, err := c.journal.lockCall(c.r.Context(), c.entry.Key)
 	if err != nil {
 		return err
@@ -89,6 +89,8 @@ func (c *call) serveAtMostOnce() (err error) {
 	}
 	return c.admitAndExecute()
 }
+
+func (c *call) requestLine() string { return c.r.Method + " " + c.r.URL.RequestURI() }
 
 func digestOf(line string, body []byte) digest {
 	h := sha256.New()
@@ -124,50 +126,12 @@ func (c *call) paymentRequiredError() error {
 	return direct.PaymentRequired.With(`a call of %s costs %d; pay with "edgebft portal call"`, c.route.Path, c.route.Price)
 }
 
-// readBody reads the whole request body before the upstream is called. Otherwise a caller could have the upstream
-// execute a call, and then make the call fail by aborting the upload.
-func (c *call) readBody() (err error) {
-	size, budget := c.r.ContentLength, c.bodyBudget
-	if size == 0 {
-		return nil
-	}
-	if size < 0 {
-		size = direct.MaxBody
-	}
-	if size > smallBodyBytes && size <= direct.MaxBody {
-		if c.isPublic() || c.route.Price > 0 && c.verifyPromise() != nil {
-			budget = c.unpaidBodyBudget
-		}
-		ctx, cancel := context.WithTimeout(c.r.Context(), httpserver.ReadTimeout)
-		defer cancel()
-		if budget.Acquire(ctx, size) != nil {
-			return httpserver.Unavailable.With("the device is busy with other uploads; retry later")
-		}
-		c.releaseBody = func() { budget.Release(size) }
-	}
-	_ = http.NewResponseController(c.w).SetReadDeadline(time.Now().Add(bodyTimeout))
-	encoded := *c.r // hide the headers, so that ReadBody leaves decoding the body to the upstream
-	encoded.Header = nil
-	c.body, err = httpserver.ReadBody(c.w, &encoded, "request", direct.MaxBody)
-	return err
+func outcomeUnknown(cause string) error {
+	return httpserver.OutcomeUnknown.With(
+		"%s; the upstream may or may not have executed the call, and nothing was charged", cause)
 }
 
-func (c *call) freeBody() {
-	if c.releaseBody != nil {
-		c.releaseBody()
-	}
-	c.body, c.releaseBody = nil, nil
-}
-
-// discardBody drains the request body, so that the caller finishes its upload and reads the error response.
-func (c *call) discardBody() {
-	if c.r.ContentLength <= direct.MaxBody && c.r.Header.Get("Expect") == "" {
-		_, _ = io.CopyN(io.Discard, c.r.Body, direct.MaxBody)
-	}
-}
-
-var errOutcomeUnknown = httpserver.OutcomeUnknown.With(
-	"the call was interrupted, and the upstream may or may not have executed it; nothing was charged")
+var errOutcomeUnknown = outcomeUnknown("an earlier attempt was interrupted")
 
 func (c *call) replay(earlier journalEntry) error {
 	switch {
@@ -190,6 +154,9 @@ func (c *call) replay(earlier journalEntry) error {
 }
 
 func (c *call) admitAndExecute() error {
+	if c.paymentErr != nil {
+		return c.paymentErr
+	}
 	abandoned, abandon := context.WithCancel(c.r.Context())
 	defer abandon()
 	if c.route.Price > 0 {
@@ -199,7 +166,26 @@ func (c *call) admitAndExecute() error {
 		}
 		defer release()
 	}
+	release, err := c.class().calls.acquire(abandoned, c.party(), 1, "calls")
+	if err != nil {
+		return err
+	}
+	defer release()
+	if c.reservation != nil {
+		if err := c.reservation.keep(); err != nil {
+			return err
+		}
+	}
 	return c.execute(abandoned)
+}
+
+// checkPayment returns an error if the call's promise would not be admitted now.
+func (c *call) checkPayment() error {
+	release, err := c.admit(func() {})
+	if err == nil {
+		release()
+	}
+	return err
 }
 
 func (c *call) verifyPromise() (err error) {

@@ -5,9 +5,9 @@ package paywall
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"strconv"
 	"sync"
@@ -28,6 +28,8 @@ const (
 // begun, the call is still charged.
 var errAbandoned = errors.New("the caller abandoned the call")
 
+var errUpstreamTimeout = fmt.Errorf("the upstream did not respond within %v", direct.UpstreamTimeout)
+
 // responseBuffer holds the first direct.MaxStored bytes of a response for the journal, followed by space for the part
 // that is being forwarded.
 type responseBuffer [direct.MaxStored + 32<<10]byte
@@ -39,7 +41,8 @@ func extendWriteDeadline(w http.ResponseWriter) {
 }
 
 // priceOf returns the price of the call, given the HTTP status of its response. Errors are free, as are redirects that
-// repeat the same request elsewhere.
+// repeat the same request elsewhere. Status 302 is charged, because it may confirm an action or carry a signed URL.
+// Status 304 and HEAD are charged, because most upstreams run the same handler for them as for a whole response.
 func (c *call) priceOf(status int) uint64 {
 	if status >= http.StatusTemporaryRedirect || status == http.StatusMovedPermanently {
 		return 0
@@ -47,11 +50,19 @@ func (c *call) priceOf(status int) uint64 {
 	return c.route.Price
 }
 
+// writeJournalEntry records the call. If the disk is full, an unpaid call is recorded only in memory, so that the owner
+// can still operate the device.
 func (c *call) writeJournalEntry() error {
 	if c.journal == nil {
 		return nil
 	}
-	return c.journal.put(&c.entry)
+	err := c.journal.put(&c.entry)
+	if err != nil && c.route.Price == 0 {
+		c.journalWarningLimiter.Do(func() { c.Logger.Warn("recording unpaid calls only in memory", "error", err) })
+		c.journal.putInMemory(c.entry)
+		return nil
+	}
+	return err
 }
 
 // execute calls the upstream and forwards its response. It ignores a cancellation of its context until the response has
@@ -62,10 +73,9 @@ func (c *call) execute(abandoned context.Context) error {
 	}
 	ctx, cancel := context.WithCancelCause(c.ctx)
 	defer cancel(nil)
-	timeout := time.AfterFunc(direct.UpstreamTimeout, func() { cancel(context.DeadlineExceeded) })
+	timeout := time.AfterFunc(direct.UpstreamTimeout, func() { cancel(errUpstreamTimeout) })
 	defer timeout.Stop()
-	response, err := c.Upstream.forward(ctx, c.r, c.body, c.caller)
-	c.freeBody()
+	response, err := c.Upstream.send(ctx, c.upstreamRequest())
 	if err != nil {
 		return c.handleUpstreamError(err)
 	}
@@ -83,13 +93,23 @@ func (c *call) execute(abandoned context.Context) error {
 	return nil
 }
 
+// handleUpstreamError logs an error, and returns a Problem that names its kind. Only the log has the details, because
+// they include the upstream's address.
 func (c *call) handleUpstreamError(err error) error {
 	c.upstreamWarningLimiter.Do(func() { c.Logger.Warn("the upstream failed", "error", err) })
-	if op := (*net.OpError)(nil); errors.As(err, &op) && op.Op == "dial" {
-		c.entry.Key = digest{} // the upstream never received the call, so a retry may execute it
-		return errors.Join(direct.UpstreamDown.With("the device cannot reach its upstream; nothing was charged"), c.writeJournalEntry())
+	for _, unsent := range []error{errNoConnection, errHandshake} {
+		if errors.Is(err, unsent) {
+			c.entry.Key = digest{} // a retry may execute the call
+			return errors.Join(direct.UpstreamDown.With("%v; nothing was sent or charged", unsent), c.writeJournalEntry())
+		}
 	}
-	return errOutcomeUnknown
+	switch {
+	case errors.Is(err, errUpstreamTimeout):
+		return outcomeUnknown(errUpstreamTimeout.Error())
+	case c.ctx.Err() != nil:
+		return outcomeUnknown("the device is shutting down")
+	}
+	return outcomeUnknown("the upstream's response was missing, incomplete or malformed")
 }
 
 func (c *call) writeHeader(response *http.Response) {
@@ -109,7 +129,7 @@ func (c *call) respondWhole(response *http.Response, b *responseBuffer) error {
 		return c.handleUpstreamError(err)
 	}
 	if !c.finish(response, body, true) {
-		return errOutcomeUnknown
+		return outcomeUnknown("the device cannot record the call's result")
 	}
 	c.writeHeader(response)
 	_, _ = c.w.Write(body) // the caller can retry
@@ -151,7 +171,8 @@ func (c *call) finish(response *http.Response, body []byte, whole bool) bool {
 	if c.journal != nil && whole {
 		err = c.journal.putResponse(c.entry, c.route.Price > 0, response.Header, body)
 	}
-	if c.entry.Status = uint16(response.StatusCode); err == nil {
+	c.entry.Status = uint16(response.StatusCode)
+	if err == nil || c.route.Price == 0 { // an unpaid response is delivered even if it cannot be stored
 		err = c.writeJournalEntry()
 	}
 	if err == nil && c.priceOf(response.StatusCode) > 0 {

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -26,6 +27,22 @@ func TestStatusDecidesTheCharge(t *testing.T) {
 			f.expect(fmt.Sprint(status), buyer, "GET /paid", withPromise(total+2))
 			f.requireCounts(executed+1, total+price)
 		}
+	})
+}
+
+func TestUnpaidCallsContinueOnAFullDisk(t *testing.T) {
+	runWithFixture(t, "all", func(f *fixture) {
+		f.server.journals.dir = filepath.Join(f.server.Dir, "missing") // makes every write fail
+		time.Sleep(time.Minute)
+		f.expect("200 sunny", owner, "POST /valve", withIdempotencyKey("a"))
+		f.expect("410", owner, "POST /valve", withIdempotencyKey("a"))
+		f.expect("200 sunny", buyer, "GET /free", withIdempotencyKey("a"))
+		f.expect("503 .*cannot record", buyer, "GET /paid", withPromise(2), withIdempotencyKey("b"))
+		f.requireCounts(2, 0)
+		f.server.closeIdle()
+		f.expect("504", owner, "POST /valve", withIdempotencyKey("a"), withHeader(direct.RetryHeader, "200"))
+		require.NoError(f, os.Mkdir(f.server.journals.dir, 0o700))
+		f.expect("200", buyer, "GET /paid", withPromise(2), withIdempotencyKey("b"))
 	})
 }
 
@@ -47,11 +64,11 @@ func TestRetryExecutesAndChargesAtMostOnce(t *testing.T) {
 		total        uint64
 	}{
 		"slow":             {slowHandler(59 * time.Second), "200 sunny", "200 sunny", 2},
-		"too slow":         {slowHandler(61 * time.Second), "504", "504", 0},
+		"too slow":         {slowHandler(61 * time.Second), "504 .*within 1m", "504", 0},
 		"64 KiB":           {sizedBodyHandler(65536, "65536"), "200", "200", 2},
 		"64 KiB in chunks": {sizedBodyHandler(65536, ""), "200", "200", 2},
 		"larger":           {sizedBodyHandler(65537, "65537"), "200", "410", 2},
-		"truncated":        {sizedBodyHandler(5, "6"), "504", "504", 0},
+		"truncated":        {sizedBodyHandler(5, "6"), "504 .*incomplete", "504", 0},
 		"truncated stream": {sizedBodyHandler(99999, "100000"), "broken", "504", 0},
 		"no response":      {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, "504", "504", 0},
 	} {

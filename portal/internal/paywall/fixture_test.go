@@ -39,6 +39,8 @@ type fixture struct {
 	*testing.T
 	*ledgertest.Ledger
 	server                      *Server
+	pipes                       *Tunnels
+	stalledBodies               []io.Closer
 	stop                        func()
 	transports                  map[byte]*http.Transport
 	upstream                    http.HandlerFunc
@@ -54,12 +56,28 @@ func (t *Tunnels) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	return near, nil
 }
 
+// newFixture starts a device for an upstream's URL and a list of routes.
+func newFixture(t *testing.T, upstream, routes string) *fixture {
+	f := &fixture{
+		T: t, Ledger: ledgertest.New(), channelSemaphore: make(chan struct{}, 1), onCharge: func() error { return nil },
+	}
+	c := Config{Dir: t.TempDir(), Promises: f, Logger: slog.New(slog.DiscardHandler)}
+	var err error
+	c.Upstream, err = ParseUpstream(upstream)
+	require.NoError(t, err)
+	c.Terms.Routes, err = direct.ParseRoutes(routes)
+	require.NoError(t, err)
+	c.View = lastseen.New(f.Ledger, ledgertest.Key(ledgertest.Device), filepath.Join(c.Dir, "unsaved"), c.Logger)
+	require.NoError(t, c.View.Start(t.Context(), ledgertest.DeviceID))
+	f.start(c)
+	return f
+}
+
+// runWithFixture runs a test in virtual time, with f.upstream as the upstream.
 func runWithFixture(t *testing.T, name string, test func(*fixture)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			f := &fixture{
-				T: t, Ledger: ledgertest.New(), channelSemaphore: make(chan struct{}, 1), onCharge: func() error { return nil },
-			}
+			f := newFixture(t, "http://upstream.invalid/base/", "/paid=2,/free=free,POST /valve=owner")
 			f.upstream = func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "sunny") }
 			pipes, web := NewTunnels(), &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				f.executedCalls.Add(1)
@@ -67,15 +85,14 @@ func runWithFixture(t *testing.T, name string, test func(*fixture)) {
 				f.upstream(w, r)
 			})}
 			go func() { _ = web.Serve(pipes) }()
-			c := Config{Dir: t.TempDir(), Promises: f, Logger: slog.New(slog.DiscardHandler)}
-			c.Upstream, _ = ParseUpstream("http://upstream.invalid/base/")
-			c.Upstream.transport.DialContext = pipes.dial
-			c.Terms.Routes, _ = direct.ParseRoutes("/paid=2,/free=free,POST /valve=owner")
-			c.View = lastseen.New(f.Ledger, ledgertest.Key(ledgertest.Device), filepath.Join(c.Dir, "unsaved"), c.Logger)
-			require.NoError(t, c.View.Start(t.Context(), ledgertest.DeviceID))
-			f.start(c)
+			f.server.Upstream.transport.DialContext = pipes.dial
 			defer time.Sleep(time.Hour) // ends the remaining goroutines
 			defer web.Close()
+			defer func() {
+				for _, body := range f.stalledBodies {
+					_ = body.Close()
+				}
+			}()
 			test(f)
 		})
 	})
@@ -89,6 +106,7 @@ func (f *fixture) start(c Config) {
 		cancel()
 		require.NoError(f, <-done)
 	})
+	f.pipes = pipes
 	f.Cleanup(f.stop)
 	for n, config := range callerTLSConfigs() {
 		dial := func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -44,13 +45,15 @@ type journalEntry struct {
 }
 
 type journal struct {
-	file     *os.File
+	path     string
 	refCount int // guarded by journals.mu
 
-	mu             sync.Mutex
-	entries        [callsPerJournal]journalEntry
-	callStartTimes [callsPerJournal]time.Time // for entries loaded from the file, the time of loading
-	lastSequence   uint64
+	mu                sync.Mutex
+	file              *os.File // nil until the file exists
+	hasUnsavedEntries bool
+	entries           [callsPerJournal]journalEntry
+	callStartTimes    [callsPerJournal]time.Time // for entries loaded from the file, the time of loading
+	lastSequence      uint64
 	// completeSince is the time since which every call is in the ring.
 	completeSince time.Time
 	runningCalls  map[digest]chan struct{}
@@ -58,11 +61,11 @@ type journal struct {
 
 type journals struct {
 	dir string
-	// processStartedAt is the time at which this process started. Journals count as complete only from then on, because a
-	// power cut may have lost earlier entries.
-	processStartedAt time.Time
 
-	mu            sync.Mutex
+	mu sync.Mutex
+	// completeSince is the time from which the files have every call. That is the start of this process, because a power
+	// cut may have lost earlier entries, or the time at which a journal with unsaved entries was last closed.
+	completeSince time.Time
 	openByAccount map[uint64]*journal
 }
 
@@ -70,7 +73,7 @@ func (all *journals) acquire(account uint64) (j *journal, err error) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if j = all.openByAccount[account]; j == nil {
-		if j, err = openJournal(filepath.Join(all.dir, fmt.Sprintf(journalNameFormat, account)), all.processStartedAt); err != nil {
+		if j, err = openJournal(filepath.Join(all.dir, fmt.Sprintf(journalNameFormat, account)), all.completeSince); err != nil {
 			return nil, err
 		}
 		all.closeIdle(maxIdleJournals - 1)
@@ -91,21 +94,25 @@ func (all *journals) closeIdle(keep int) {
 	for account, j := range all.openByAccount {
 		if len(all.openByAccount) > keep && j.refCount == 0 {
 			_ = j.file.Close()
+			if j.hasUnsavedEntries {
+				all.completeSince = time.Now()
+			}
 			delete(all.openByAccount, account)
 		}
 	}
 }
 
 func openJournal(path string, completeSince time.Time) (*journal, error) {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
+	ring := make([]byte, callsPerJournal*entrySize)
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err == nil {
+		if _, err := f.ReadAt(ring, 0); err != nil && !errors.Is(err, io.EOF) {
+			return nil, errors.Join(err, f.Close())
+		}
+	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	ring := make([]byte, callsPerJournal*entrySize)
-	if _, err := f.ReadAt(ring, 0); err != nil && !errors.Is(err, io.EOF) {
-		return nil, errors.Join(err, f.Close())
-	}
-	j := &journal{file: f, completeSince: completeSince, runningCalls: make(map[digest]chan struct{})}
+	j := &journal{path: path, file: f, completeSince: completeSince, runningCalls: make(map[digest]chan struct{})}
 	now := time.Now()
 	for i := range j.entries {
 		j.callStartTimes[i] = now
@@ -173,10 +180,31 @@ func (j *journal) put(e *journalEntry) error {
 	}
 	var b [entrySize]byte
 	_, _ = binary.Encode(b[:], binary.BigEndian, e) // cannot fail: an entry fits in entrySize
-	_, err := j.file.WriteAt(b[:], int64(e.Sequence%callsPerJournal)*entrySize)
+	err := j.writeAt(b[:], int64(e.Sequence%callsPerJournal)*entrySize)
 	if err == nil {
 		j.entries[e.Sequence%callsPerJournal] = *e
 	}
+	return err
+}
+
+// putInMemory stores an entry that put could not write.
+func (j *journal) putInMemory(e journalEntry) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.lastSequence-e.Sequence < callsPerJournal {
+		j.entries[e.Sequence%callsPerJournal] = e
+		j.hasUnsavedEntries = true
+	}
+}
+
+// writeAt writes to the file, and creates it if necessary. The caller holds mu.
+func (j *journal) writeAt(b []byte, offset int64) (err error) {
+	if j.file == nil {
+		if j.file, err = os.OpenFile(j.path, os.O_RDWR|os.O_CREATE, 0o600); err != nil {
+			return err
+		}
+	}
+	_, err = j.file.WriteAt(b, offset)
 	return err
 }
 
@@ -199,8 +227,7 @@ func (j *journal) putResponse(e journalEntry, paid bool, h http.Header, body []b
 	binary.BigEndian.PutUint32(b[4:], crc32.ChecksumIEEE(b[8:]))
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	_, err = j.file.WriteAt(b, responseOffset(paid))
-	return err
+	return j.writeAt(b, responseOffset(paid))
 }
 
 // readResponse returns a call's response, if it is still stored.

@@ -54,9 +54,9 @@ func FuzzJournalCorruption(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body, garbage []byte, at uint16) {
 		j, err := openJournal(filepath.Join(t.TempDir(), "j"), time.Time{})
 		require.NoError(t, err)
-		defer j.file.Close()
 		body = body[:min(len(body), direct.MaxStored)]
 		require.NoError(t, j.putResponse(journalEntry{Sequence: 1}, true, http.Header{}, body))
+		defer j.file.Close()
 		_, err = j.file.WriteAt(garbage, responseOffset(true)+int64(at))
 		require.NoError(t, err)
 		_, got, ok := j.readResponse(journalEntry{Sequence: 1}, true)

@@ -5,7 +5,7 @@
 //
 // A call passes these steps, whose order determines what a crash can cost:
 //
-//  1. authorize checks the caller and the route.
+//  1. authorize checks the caller and the route, and rejectSmuggling checks the body.
 //  2. replay answers a call that the journal already has.
 //  3. admit verifies the promise, and locks its payment channel until the call ends. Promises are cumulative: without
 //     the lock, the promise of a later call could include the price of an earlier call that then fails.
@@ -25,7 +25,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
 	"github.com/edgebft/edgebft/internal/system/httpserver"
@@ -72,20 +71,22 @@ type Server struct {
 	journals               journals
 	shutdownMu             sync.RWMutex // read-locked by each handler, and locked after the shutdown
 	upstreamWarningLimiter rate.Sometimes
+	journalWarningLimiter  rate.Sometimes
 	// lastUnrecordedCallAt is the time of the last free call that was served without a journal entry. That happens when
 	// the caller cannot be identified because the ledger is unreachable.
 	lastUnrecordedCallAt atomic.Pointer[time.Time]
-	// The budgets limit the bytes of request bodies in memory. Unpaid calls have a separate budget, so that they cannot
-	// block the other calls.
-	bodyBudget, unpaidBodyBudget *semaphore.Weighted
+
+	freeClass, paidClass, ownerClass class
 }
 
 // New returns a server. When ctx ends, the calls in progress are abandoned without a charge.
 func New(ctx context.Context, c Config) *Server {
 	s := &Server{
-		Config: c, ctx: ctx, scheme: auth.RealApp(), upstreamWarningLimiter: rate.Sometimes{Interval: time.Minute},
-		journals:   journals{dir: c.Dir, processStartedAt: time.Now(), openByAccount: make(map[uint64]*journal)},
-		bodyBudget: semaphore.NewWeighted(4 * direct.MaxBody), unpaidBodyBudget: semaphore.NewWeighted(2 * direct.MaxBody),
+		Config: c, ctx: ctx, scheme: auth.RealApp(),
+		upstreamWarningLimiter: rate.Sometimes{Interval: time.Minute},
+		journalWarningLimiter:  rate.Sometimes{Interval: time.Minute},
+		journals:               journals{dir: c.Dir, completeSince: time.Now(), openByAccount: make(map[uint64]*journal)},
+		freeClass:              newClass(2), paidClass: newClass(4), ownerClass: newClass(1),
 	}
 	s.handle("GET "+direct.TermsPath, func(*http.Request) (any, error) { return s.Terms, nil })
 	s.HandleChannel(http.MethodGet, "", s.serveBalance)
@@ -182,11 +183,16 @@ func (s *Server) identifyCaller(r *http.Request) (callerIdentity, error) {
 	if err != nil || !ok {
 		return callerIdentity{}, err
 	}
-	if key == self.OwnerKey && !self.OwnerCaller.Revoked {
-		return callerIdentity{self.OwnerCaller, key, true}, nil
+	conn := connectionOf(r)
+	who := callerIdentity{self.OwnerCaller, key, true}
+	if key != self.OwnerKey || self.OwnerCaller.Revoked {
+		who.isOwner = false
+		who.Caller, err = s.View.Caller(r.Context(), key, conn.address)
 	}
-	caller, err := s.View.Caller(r.Context(), key)
-	return callerIdentity{caller, key, false}, err
+	if err == nil {
+		conn.account.Store(who.Account)
+	}
+	return who, err
 }
 
 // serveBalance returns a payment channel's state. As a side effect, the device caches the channel's ledger record. A

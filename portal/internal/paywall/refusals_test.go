@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -116,16 +115,18 @@ func TestHeadersCannotBeForged(t *testing.T) {
 			withPromise(2), withHeader("User-Agent", "kept"), withHeader("Connection", direct.AccountHeader+", Hop"),
 		}
 		for name := range strings.FieldsSeq(`Edgebft-Account edgebft_account Edgebft.Device Idempotency-Key Hop Proxy
-		X-Forwarded-For X-Original-URL X-HTTP-Method-Override SCRIPT_NAME Remote-User Upgrade`) {
+		X-Forwarded-For X-Original-URL X-HTTP-Method-Override SCRIPT_NAME Remote-User Upgrade
+		Forwarded Content_Length X-Method X-Middleware-Subrequest X-Remote-User`) {
 			options = append(options, withHeader(name, "3"))
 		}
 		f.expect("200", anonymous, "GET /free", options...)
-		require.Equal(f, http.Header{"User-Agent": {"kept"}}, got.Header)
+		require.Equal(f, http.Header{"User-Agent": {"kept"}, "Forwarded": {"for=unknown"}}, got.Header)
 		response, err := f.send(buyer, "GET /paid/a%20b?q=%2F", options...)
 		require.NoError(f, err)
 		defer response.Body.Close()
 		require.Equal(f, http.Header{
 			"User-Agent": {"kept"}, direct.AccountHeader: {"1"}, direct.DeviceHeader: {fmt.Sprintf("%x", direct.ID{1})},
+			"Forwarded": {"for=unknown"},
 		}, got.Header)
 		require.Equal(f, "upstream.invalid/base/paid/a%20b?q=%2F", got.Host+got.RequestURI)
 		require.Empty(f, response.Header.Get(direct.RefusalHeader))
@@ -147,32 +148,32 @@ func TestStrangersCannotBlockPaidUploads(t *testing.T) {
 	}
 }
 
-type hostConn struct {
-	net.Conn
-	host   byte
-	closed bool
-}
-
-func (c *hostConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IP{127, 0, 0, c.host}} }
-
-func (c *hostConn) Close() error {
-	c.closed = true
-	return nil
-}
-
-func TestOneAddressCannotTakeAllConnections(t *testing.T) {
-	report := limitConnsPerAddress()
-	admits := func(host byte) bool {
-		c := &hostConn{host: host}
-		if report(c, http.StateNew); c.closed {
-			report(c, http.StateClosed)
+func TestPathKeepsItsEncodingBelowTheRoute(t *testing.T) {
+	runWithFixture(t, "all", func(f *fixture) {
+		f.upstream = func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Location", r.RequestURI)
+			fmt.Fprint(w, r.RequestURI)
 		}
-		return !c.closed
-	}
-	for i := range maxConnections {
-		require.Equal(t, i < maxConnectionsPerAddress, admits(1))
-	}
-	require.True(t, admits(2))
-	report(&hostConn{host: 1}, http.StateClosed)
-	require.True(t, admits(1))
+		for target, want := range map[string]string{
+			"/free": "/free", "/%66ree/": "/free/", "/fr%65e/Things(1)/a%2Cb,c%2Bd?%2C": "/free/Things(1)/a%2Cb,c%2Bd?%2C",
+		} {
+			require.Equal(f, "200 /base"+want, f.call(anonymous, "GET "+target))
+			response, err := f.send(anonymous, "HEAD "+target)
+			require.NoError(f, err)
+			require.NoError(f, response.Body.Close())
+			require.Equal(f, want, response.Header.Get("Location"))
+		}
+	})
+}
+
+func TestUpstreamConnectionIsReusedOnlyWithoutABody(t *testing.T) {
+	runWithFixture(t, "all", func(f *fixture) {
+		f.upstream = func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Closes", fmt.Sprint(r.Close)) }
+		for line, body := range map[string]string{"GET /free": "", "POST /free": "", "PUT /free": "x", "HEAD /free": ""} {
+			response, err := f.send(anonymous, line, func(r *http.Request) { direct.SetBodyOnce(r, []byte(body)) })
+			require.NoError(f, err)
+			require.NoError(f, response.Body.Close())
+			require.Equal(f, fmt.Sprint(body != "" || line == "HEAD /free"), response.Header.Get("Closes"), line)
+		}
+	})
 }
