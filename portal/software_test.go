@@ -137,11 +137,11 @@ func TestSoftwareReleasesOnlyAdvance(t *testing.T) {
 		require.Equal(s, "two", s.fetch(portaltest.InMemory(s, http.FileServer(http.Dir(s.dir))), 1))
 		require.Equal(s, "two", s.fetch("missing", 1), "a complete file is not downloaded again")
 		for range 2 {
-			_, err := s.device.Confirm(s.Context(), shopDevice, s.file)
+			_, err := s.device.Confirm(s.Context(), shopDevice, s.file, nil)
 			require.NoError(s, err)
 		}
 		require.NoError(s, s.publish(1, 3, "three"))
-		_, err := s.device.Confirm(s.Context(), shopDevice, s.file)
+		_, err := s.device.Confirm(s.Context(), shopDevice, s.file, nil)
 		require.ErrorContains(s, err, "not the latest release")
 		require.Equal(s, 4, s.cluster.Sent(), "reruns and refusals cost no fee")
 	})
@@ -152,21 +152,21 @@ func TestSoftwareFetchKeepsTheFileAfterABadDownload(t *testing.T) {
 		require.NoError(s, s.publish(1, 1, "one"))
 		s.fetch(s.dir, 0)
 		require.NoError(s, s.publish(1, 2, "two"))
-		// trickle returns a handler that sends the body so slowly that three bytes take longer than the stall timeout.
+		// trickle returns a handler that sends a byte every 10 seconds.
 		trickle := func(body string) http.HandlerFunc {
 			return func(w http.ResponseWriter, r *http.Request) {
 				for i := 0; i < len(body) && r.Context().Err() == nil; i++ {
-					<-time.After(30 * time.Second)
+					<-time.After(10 * time.Second)
 					fmt.Fprint(w, body[i:i+1])
 					w.(http.Flusher).Flush()
 				}
 			}
 		}
 		for want, source := range map[string]http.HandlerFunc{
-			"has the hash": trickle("one"),
-			"only 2 of":    trickle("tw"),
-			"status 404":   http.NotFound,
-			"sent nothing": func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
+			"has the hash":   trickle("one"),
+			"only 2 of":      trickle("tw"),
+			"status 404":     http.NotFound,
+			"sent less than": func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
 			"larger than": func(w http.ResponseWriter, r *http.Request) {
 				trickle("two!")(w, r)
 				<-r.Context().Done()
@@ -187,6 +187,58 @@ func TestSoftwareFetchKeepsTheFileAfterABadDownload(t *testing.T) {
 		defer lock.Close()
 		_, err = s.device.Fetch(s.Context(), s.dir, s.file, 1)
 		require.ErrorIs(s, err, disk.ErrLocked)
+	})
+}
+
+func TestSoftwareConfirmsOnlyTheRunningVersion(t *testing.T) {
+	runInSoftwareShop(t, func(s *softwareShop) {
+		require.NoError(s, s.publish(1, 2, "two"))
+		s.fetch(s.dir, 1)
+		for _, running := range []uint32{0, 1, 3} {
+			_, err := s.device.Confirm(s.Context(), shopDevice, s.file, &running)
+			require.ErrorContains(s, err, fmt.Sprint("the device runs version ", running))
+		}
+		require.Equal(s, 1, s.cluster.Sent())
+		_, err := s.device.Confirm(s.Context(), shopDevice, s.file, new(uint32(2)))
+		require.NoError(s, err)
+		installed, err := s.device.Installed(s.Context())
+		require.NoError(s, err)
+		require.EqualValues(s, 2, installed.Version)
+	})
+}
+
+func TestSoftwareFetchAcceptsASlowLinkButNoTrickle(t *testing.T) {
+	runInSoftwareShop(t, func(s *softwareShop) {
+		image := strings.Repeat("x", 100_000)
+		require.NoError(s, s.publish(1, 1, image))
+		source := func(bytesPerSecond int) string {
+			return portaltest.InMemory(s, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				for rest := image; rest != "" && r.Context().Err() == nil; rest = rest[10*bytesPerSecond:] {
+					<-time.After(10 * time.Second)
+					fmt.Fprint(w, rest[:10*bytesPerSecond])
+					w.(http.Flusher).Flush()
+				}
+			}))
+		}
+		_, err := s.device.Fetch(s.Context(), source(100), s.file, 0)
+		require.ErrorContains(s, err, "sent less than 16384 bytes in 1m0s")
+		require.Equal(s, image, s.fetch(source(400), 0))
+	})
+}
+
+func TestSoftwareFetchWritesThroughALink(t *testing.T) {
+	runInSoftwareShop(t, func(s *softwareShop) {
+		target := filepath.Join(s.TempDir(), "slot-b.bin")
+		if err := os.Symlink(target, s.file); err != nil {
+			s.Skip("this user cannot create symbolic links: ", err)
+		}
+		for version, image := range []string{"into a missing target", "into an existing target"} {
+			require.NoError(s, s.publish(1, uint32(version+1), image))
+			s.fetch(s.dir, 0)
+			stored, err := os.ReadFile(target)
+			require.NoError(s, err)
+			require.Equal(s, image, string(stored))
+		}
 	})
 }
 
@@ -263,7 +315,7 @@ func TestSoftwareIgnoresAFalseOrStalePortal(t *testing.T) {
 			return fmt.Sprintf("%d %q %v", installed.Version, s.fetch(s.dir, 1), s.feature().Unlocked())
 		}
 		require.NoError(s, s.publish(1, 1, "one"))
-		_, err := s.device.Confirm(s.Context(), shopDevice, filepath.Join(s.dir, "new"))
+		_, err := s.device.Confirm(s.Context(), shopDevice, filepath.Join(s.dir, "new"), nil)
 		require.NoError(s, err)
 		require.NoError(s, s.buy(s.offer(1, 0), 1))
 		both := faulty + "," + s.startDelayedPortal()
@@ -297,7 +349,7 @@ func TestSoftwareAfterAKeyReplacementAndARevocation(t *testing.T) {
 		update := func(version uint32, image string) {
 			require.NoError(s, s.publish(1, version, image))
 			require.Equal(s, image, s.fetch(s.dir, version-1))
-			_, err := s.device.Confirm(ctx, newKey, s.file)
+			_, err := s.device.Confirm(ctx, newKey, s.file, &version)
 			require.NoError(s, err)
 		}
 		require.NoError(s, s.buy(s.offer(1, time.Hour), 1))

@@ -13,8 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/internal/service/software"
 	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/system/symlink"
 	"github.com/edgebft/edgebft/portal"
 	"github.com/edgebft/edgebft/portal/client"
 )
@@ -38,9 +40,9 @@ func parseFeatureNumber(text string) (uint16, error) {
 
 // parseFeatureDuration parses the value of --for. It returns 0 for "forever".
 func parseFeatureDuration(text string) (time.Duration, error) {
-	d, err := time.ParseDuration(text)
+	d, err := strict.ParseDuration(text)
 	if text != "forever" && (err != nil || d < time.Second) {
-		return 0, usageError{fmt.Errorf("--for: %q is not a valid period: use 1s or more, such as 720h, or forever", text)}
+		return 0, usageError{fmt.Errorf("--for: %q is not a valid period: use 1s or more, such as 30d, or forever", text)}
 	}
 	return d, nil
 }
@@ -54,10 +56,10 @@ func portalFeatureOffer(c *common) *cobra.Command {
 		Long: `Writes a signed offer for feature number FEATURE of DEVICE, an ID or a key file, to FILE. It contains no
 secret and costs no fee. The owner can accept it within a week, and you cannot withdraw it. The period starts now, or
 when the period that the owner already has ends.`,
-		Example: "  edgebft portal feature offer plug.key 7 plug.offer --price 300 --for 720h --key maker.key",
+		Example: "  edgebft portal feature offer plug.key 7 plug.offer --price 300 --for 30d --key maker.key",
 	}
 	cmd.Flags().Uint64Var(&terms.Price, "price", 0, "tokens that the owner pays you")
-	period := cmd.Flags().String("for", "", "period for which the feature is unlocked, such as 720h, or forever")
+	period := cmd.Flags().String("for", "", "period for which the feature is unlocked, such as 30d, or forever")
 	requireFlags(cmd, "price", "for")
 	return withUserFlags(cmd, &maker, failIfInterrupted(func(ctx context.Context, args []string) (err error) {
 		if terms.Feature, err = parseFeatureNumber(args[1]); err != nil {
@@ -91,6 +93,9 @@ func writeFeatureOffer(file string, offer *software.Offer) error {
 	}
 	text, err := json.MarshalIndent(offer, "", "  ")
 	if err != nil {
+		return err
+	}
+	if file, err = symlink.Target(file); err != nil {
 		return err
 	}
 	return disk.ReplacePublic(file, append(text, '\n'))

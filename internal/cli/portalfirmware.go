@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -159,21 +160,43 @@ func (c *common) reportNegativeResult(v any, format string, args ...any) error {
 func portalFirmwareConfirm(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "confirm KEY FILE", Short: "record that a device runs the latest release", Args: cobra.ExactArgs(2),
-		Long: `Records in the ledger that a device has installed the image in FILE. KEY is the device's private key file.
-The device needs an account, which "portal register" opens. Rerunning the command is safe.`,
-		Example: "  edgebft portal firmware confirm plug.key update.bin",
+		Long: `Records in the ledger that a device runs the image in FILE. Pass the running version as --installed: the
+command refuses any other release. KEY is the device's private key file. The device needs an account, which
+"portal register" opens. Rerunning the command is safe.`,
+		Example: "  edgebft portal firmware confirm plug.key update.bin --installed 2",
 	}
+	installed := cmd.Flags().Uint32("installed", 0,
+		`version that the device runs; if omitted, the number in the file "version" in FILE's directory`)
 	return withRegisteredDevice(cmd, func(ctx context.Context, d *software.Device, args []string) error {
 		key, err := readSeed(args[0])
 		if err != nil {
 			return fmt.Errorf("confirming needs the device's private key file: %w", err)
 		}
-		r, err := d.Confirm(ctx, key, args[1])
+		running := installed
+		if !cmd.Flags().Changed("installed") {
+			running = readVersionFile(args[1])
+		}
+		r, err := d.Confirm(ctx, key, args[1], running)
 		if err != nil {
 			return err
 		}
+		if running == nil {
+			fmt.Fprintf(c.err, "warning: nothing shows that version %d runs; pass --installed\n", r.Version)
+		}
 		return c.printResult(jsonFields{"installed": r}, "version %d is confirmed\n", r.Version)
 	})
+}
+
+// readVersionFile returns the number in the file "version" in the image's directory, or nil if there is none. The update
+// script of release 0.5 stores the running version there, and calls "confirm" without it even after a failed install.
+func readVersionFile(image string) *uint32 {
+	const maxBytes = 64
+	text, _ := bounded.ReadFile(filepath.Join(filepath.Dir(image), "version"), maxBytes)
+	version, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 32)
+	if err != nil {
+		return nil
+	}
+	return new(uint32(version))
 }
 
 func portalFirmwareShow(c *common) *cobra.Command {

@@ -7,12 +7,21 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
+
+func TestFeatureDurationAcceptsPrintedForms(t *testing.T) {
+	for _, text := range []string{"720h", "30d", "30.0 days"} {
+		d, err := parseFeatureDuration(text)
+		require.NoError(t, err)
+		require.Equal(t, 720*time.Hour, d, text)
+	}
+}
 
 func TestFirmwareAndFeatureManual(t *testing.T) {
 	testenv.Campaign(t)
@@ -44,6 +53,14 @@ func TestFirmwareAndFeatureManual(t *testing.T) {
 	run(exit.Liveness, fetch, "no update")
 	run(exit.OK, fetch+" --installed 0 --json", `"version":1`)
 	run(exit.OK, buy+" --json", `"paid":"0"`)
+	run(exit.Usage, calls[5]+" --installed 0", "the device runs version 0")
+	const releasedConfirm = "firmware confirm plug.key update.bin"
+	run(exit.OK, releasedConfirm, "pass --installed")
+	for running, code := range map[string]int{"0\n": exit.Usage, "1\n": exit.OK} {
+		require.NoError(t, os.WriteFile(filepath.Join(x.dir, "version"), []byte(running), 0o600))
+		run(code, releasedConfirm, "version 1")
+		run(exit.OK, calls[5], "is confirmed") // the flag overrides the file
+	}
 	run(exit.Liveness, "feature check plug.key 8 --json", `"unlocked":false`)
 	for call, want := range map[string]string{
 		strings.Replace(calls[3], "p100.bin", "plug.key", 1): "is a private key",

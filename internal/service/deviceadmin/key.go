@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/internal/app/device"
 	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/system/symlink"
 )
 
 // PublicKey returns the public key for a PEM file with a private or a public key, as OpenSSL writes them. If the file
@@ -35,6 +36,9 @@ func PublicKey(path string, stdin io.Reader) (key ed25519.PublicKey, generated b
 	if errors.Is(err, fs.ErrNotExist) {
 		if strings.HasSuffix(strings.TrimSuffix(path, ".pem"), ".pub") {
 			return nil, false, fmt.Errorf("the public key file %s does not exist; check the name", path)
+		}
+		if path, err = symlink.Target(path); err != nil {
+			return nil, false, err
 		}
 		key, private, _ := ed25519.GenerateKey(nil) // crypto/rand does not fail
 		der, _ := x509.MarshalPKCS8PrivateKey(private)

@@ -16,6 +16,7 @@ import (
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/system/bounded"
 	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/system/symlink"
 )
 
 const (
@@ -109,6 +110,10 @@ func (p *Proposal) check() error {
 
 // Write saves the proposal, and atomically replaces any existing file at path.
 func (p *Proposal) Write(path string) error {
+	path, err := symlink.Target(path)
+	if err != nil {
+		return err
+	}
 	data, _ := json.MarshalIndent(p, "", " ") // its types always encode
 	return disk.ReplacePublic(path, append(data, '\n'))
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/system/symlink"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -104,6 +105,9 @@ func (d *Device) Fetch(ctx context.Context, source, file string, installed uint3
 	if err != nil || r.Version <= installed {
 		return r, err
 	}
+	if file, err = symlink.Target(file); err != nil {
+		return r, err
+	}
 	lock, err := disk.Lock(file + ".lock") // a second process would write to the same temporary file
 	if err != nil {
 		return r, err
@@ -125,7 +129,10 @@ func (d *Device) Fetch(ctx context.Context, source, file string, installed uint3
 }
 
 // Confirm records that the device runs the image in file, which must be the latest release. It is idempotent.
-func (d *Device) Confirm(ctx context.Context, deviceKey [32]byte, file string) (Release, error) {
+//
+// The file proves only the download. Confirm therefore also requires that running, the version that the device runs, is
+// that release. If running is nil, the caller vouches for the installation.
+func (d *Device) Confirm(ctx context.Context, deviceKey [32]byte, file string, running *uint32) (Release, error) {
 	image, err := hashImageFile(file)
 	if err != nil {
 		return Release{}, err
@@ -136,6 +143,10 @@ func (d *Device) Confirm(ctx context.Context, deviceKey [32]byte, file string) (
 	}
 	if r.Image != image {
 		return r, usageErrorf("%s is not the latest release for model %x: run portal firmware fetch", file, d.Model)
+	}
+	if running != nil && *running != r.Version {
+		return r, usageErrorf("cannot confirm version %d, because the device runs version %d: install %s, or correct "+
+			"--installed", r.Version, *running, file)
 	}
 	if installed, err := d.Installed(ctx); err != nil || installed == r {
 		return r, err

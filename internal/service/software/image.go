@@ -16,8 +16,12 @@ import (
 	"time"
 )
 
-// stallTimeout ends a download that receives no data. The total time is unlimited, because links may be slow.
-const stallTimeout = time.Minute
+// A download must receive each minProgressBytes within stallTimeout. This admits links of 2.2 kbit/s, and bounds the time
+// for which a source can delay an update.
+const (
+	stallTimeout     = time.Minute
+	minProgressBytes = 16 << 10
+)
 
 // Image identifies the content of a firmware file.
 type Image struct {
@@ -67,12 +71,15 @@ func (m Image) copyVerified(w io.Writer, r io.Reader) error {
 func (m Image) download(ctx context.Context, w io.Writer, source string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stall := time.AfterFunc(stallTimeout, func() { cancel(fmt.Errorf("the source sent nothing for %v", stallTimeout)) })
+	stall := time.AfterFunc(stallTimeout, func() {
+		cancel(fmt.Errorf("the source sent less than %d bytes in %v: check the link, or use another source",
+			minProgressBytes, stallTimeout))
+	})
 	defer stall.Stop()
 	r, err := m.open(ctx, source)
 	if err == nil {
 		defer r.Close()
-		err = m.copyVerified(io.MultiWriter(w, watchdog{stall}), r)
+		err = m.copyVerified(io.MultiWriter(w, &watchdog{timer: stall}), r)
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -80,18 +87,29 @@ func (m Image) download(ctx context.Context, w io.Writer, source string) error {
 	return err
 }
 
-// watchdog is an io.Writer that detects a stalled download: each write restarts its timer.
-type watchdog struct{ timer *time.Timer }
+// watchdog is an io.Writer that detects a stalled download: it restarts its timer after each minProgressBytes.
+type watchdog struct {
+	timer    *time.Timer
+	received int // bytes since the timer started
+}
 
 // Write implements io.Writer.
-func (w watchdog) Write(b []byte) (int, error) {
-	w.timer.Reset(stallTimeout)
+func (w *watchdog) Write(b []byte) (int, error) {
+	w.received += len(b)
+	if w.received >= minProgressBytes {
+		w.received %= minProgressBytes
+		w.timer.Reset(stallTimeout)
+	}
 	return len(b), nil
 }
 
 func (m Image) open(ctx context.Context, source string) (io.ReadCloser, error) {
 	if !strings.Contains(source, "://") {
-		f, err := os.Open(filepath.Join(source, m.Name()))
+		file := filepath.Join(source, m.Name())
+		if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() { // a pipe or a device could block for ever
+			return nil, fmt.Errorf("%s is not a regular file: check the source", file)
+		}
+		f, err := os.Open(file)
 		if err != nil {
 			return nil, fmt.Errorf("%w; name the maker's directory of releases, or its http:// or https:// URL", err)
 		}

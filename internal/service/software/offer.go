@@ -125,9 +125,15 @@ func ReadOffer(file string) (*Offer, error) {
 		return nil, err
 	}
 	defer f.Close()
-	o := new(Offer)
-	if json.NewDecoder(io.LimitReader(f, maxOfferBytes)).Decode(o) != nil || o.Format != offerFormat || o.Price == 0 {
+	o, ok := decodeOffer(f)
+	if !ok {
 		return nil, usageErrorf("%s is not a valid offer: use the file from portal feature offer", file)
 	}
 	return o, nil
+}
+
+func decodeOffer(r io.Reader) (o *Offer, ok bool) {
+	o = new(Offer)
+	err := json.NewDecoder(io.LimitReader(r, maxOfferBytes)).Decode(o)
+	return o, err == nil && o.Format == offerFormat && o.Price > 0
 }
