@@ -38,7 +38,7 @@ func (p *process) pageHandler(chosenName func(uint64) string) (http.Handler, err
 	options := page.Options{
 		Unproven: p.protocolNameIfUncertified(), Clients: clients, LastHeard: lastHeard, Means: means, Certificates: p.certificates,
 		Vocabulary: f.Vocabulary, Accounts: names, Description: things.Get, Log: p.Logger, Relay: &p.relay,
-		Consensus: p.monitor.Snapshot, SetValidator: p.SetValidator, AccountName: p.AccountName,
+		Consensus: p.monitor.Snapshot, SetValidator: p.SetValidator, AccountName: p.AccountName, KnownLedger: p.KnownLedger,
 		ChosenName: chosenName, SampleDevice: p.SampleDevice, HubUplink: p.uplink.Status, UplinkCut: p.UplinkCut,
 		Validators: func() (up, need, all int) { return p.clusterLink.Up(), p.clusterLink.Quorum(), p.clusterLink.N() },
 		Origin:     func() time.Time { return time.Unix(0, p.cluster.Origin) },

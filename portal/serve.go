@@ -34,6 +34,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
+	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
 // Options configures a portal. Zero fields take the defaults in parentheses.
@@ -85,6 +86,9 @@ type Options struct {
 	IdleTick time.Duration
 	// AccountName, if set, returns the display name of an account that the genesis does not name, or "".
 	AccountName func(account uint64) string
+	// KnownLedger, if set, returns the display name and the accounts of a ledger in this ledger's federation, or "" and
+	// nil. The web page shows their names instead of chain IDs and public keys.
+	KnownLedger func(chain uint32) (name string, accounts []founding.Account)
 	// SampleDevice, if set, returns the certificate file and private key of an unregistered device, or a nil certificate.
 	// The web page gives both to any visitor, so set SampleDevice only in demos.
 	SampleDevice func() (certificate []byte, key [32]byte)

@@ -33,7 +33,8 @@ type demoLedger struct {
 	// backingTokens is the number of tokens with which a hub backs its sites. It is nonzero only for a hub, which runs no
 	// simulated participants.
 	backingTokens uint64
-	urls          []string // set once the portal is ready
+	knownLedgers  *demoLedgerNames // nil outside a federation
+	urls          []string         // set once the portal is ready
 }
 
 // planDemoLedger configures a ledger without writing any file.
@@ -61,6 +62,11 @@ func (l *demoLedger) run(ctx context.Context, onReady func()) (err error) {
 	quiet.Out, quiet.JSON = io.Discard, false
 	if l.newValidatorCount > 0 {
 		if err := lab.GenesisNewWithBacking(quiet, l.dir, l.newValidatorCount, uint8(l.rules), l.backingTokens); err != nil {
+			return err
+		}
+	}
+	if l.knownLedgers != nil {
+		if err := l.knownLedgers.add(l); err != nil {
 			return err
 		}
 	}

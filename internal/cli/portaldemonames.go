@@ -12,7 +12,36 @@ import (
 
 	"github.com/edgebft/edgebft/internal/app/founders"
 	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market/founding"
 )
+
+// demoLedgerNames holds the names of a demo federation's ledgers and of their initial accounts.
+type demoLedgerNames struct{ byChain sync.Map }
+
+type demoNamedLedger struct {
+	name     string
+	accounts []founding.Account
+}
+
+// add reads a ledger's genesis file. A site is named after its directory.
+func (n *demoLedgerNames) add(l *demoLedger) error {
+	genesis, err := founding.Read(filepath.Join(l.dir, founding.Name))
+	if err != nil {
+		return err
+	}
+	name := strings.ReplaceAll(filepath.Base(l.dir), "-", " ")
+	if l.backingTokens > 0 {
+		name = "the hub"
+	}
+	n.byChain.Store(uint32(genesis.Chain), demoNamedLedger{name, genesis.Accounts})
+	return nil
+}
+
+func (n *demoLedgerNames) lookup(chain uint32) (name string, accounts []founding.Account) {
+	found, _ := n.byChain.Load(chain)
+	l, _ := found.(demoNamedLedger)
+	return l.name, l.accounts
+}
 
 // demoNames holds the display names of the demo's accounts. Each account is named after its key file.
 type demoNames struct{ byAccount sync.Map }

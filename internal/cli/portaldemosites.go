@@ -73,6 +73,7 @@ func planDemoLedgers(c *common, lan *demoLAN, dir string, flags demoFlags) ([]*d
 		return nil, usageError{fmt.Errorf("--listen: %w", err)}
 	}
 	var ledgers []*demoLedger
+	known := new(demoLedgerNames)
 	for i, address := range addresses {
 		name, backing := fmt.Sprint("site-", i+1), uint64(0)
 		if i == sites {
@@ -83,6 +84,7 @@ func planDemoLedgers(c *common, lan *demoLAN, dir string, flags demoFlags) ([]*d
 			return nil, err
 		}
 		l.backingTokens, l.portalOptions.Listen, l.portalOptions.Logger = backing, address, l.portalOptions.Logger.With("ledger", name)
+		l.knownLedgers, l.portalOptions.KnownLedger = known, known.lookup
 		ledgers = append(ledgers, l)
 	}
 	return ledgers, nil

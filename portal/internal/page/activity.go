@@ -4,7 +4,6 @@ package page
 
 import (
 	"encoding/hex"
-	"fmt"
 	"strings"
 
 	"github.com/edgebft/edgebft/portal/internal/ledger"
@@ -109,7 +108,7 @@ var eventTemplates = map[string]string{
 	ledger.UnclaimedPaid:     "the administrators paid WHO SUM of the unclaimed money of CHAIN",
 }
 
-func (s *server) describeEvent(e *ledger.Event) string {
+func (s *server) describeEvent(v *ledger.View, e *ledger.Event) string {
 	switched := "off"
 	if e.Until == market.Forever {
 		switched = "on permanently"
@@ -121,7 +120,7 @@ func (s *server) describeEvent(e *ledger.Event) string {
 		"END", s.displayTime(e.Until).String(), "NUMBER", groupDigits(e.Number), "SWITCHED", switched,
 		"ENERGY", formatSigned(e.Wh)+"\u00a0Wh", "FLOW", formatEnergyFlow(e.Wh), "SIDE", plain.Name(e.Side), "TRADED", tradeVerb(e.Side), "SLOT", s.slotName(e.Object, e.Time),
 		"PARCEL", "parcel "+shortID(e.Object), "DEGREES", formatCelsius(int(e.Temp)),
-		"CHAIN", fmt.Sprint("chain ", e.Chain), "REASON", returnReasons[e.Reason],
+		"CHAIN", s.ledgerName(v, e.Chain), "REASON", returnReasons[e.Reason],
 	).Replace(eventTemplateFor(e))
 }
 
@@ -134,7 +133,7 @@ func (s *server) recentActivity(want func(*ledger.Event) bool) (list []activityI
 	s.ledger.View(func(v *ledger.View) {
 		for i := range events {
 			e := &events[i]
-			n := activityItem{Time: s.displayTime(e.Time), Text: s.describeEvent(e)}
+			n := activityItem{Time: s.displayTime(e.Time), Text: s.describeEvent(v, e)}
 			if x, ok := v.Service(e.Object); ok && isServiceEvent(e) {
 				e.Device = s.serviceSubjects.find(v, &x).Subject
 			}

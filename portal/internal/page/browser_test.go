@@ -436,7 +436,7 @@ func TestOwnerInBrowser(t *testing.T) {
 		offer.querySelector('button').click();
 		await until(() => offer.hidden);
 		return text + document.getElementById('told').textContent`)
-	require.Contains(t, said, "Account 3 sells you the device Kitchen plug for 1,500 tokens.")
+	require.Contains(t, said, "The owner, olga, sells you the device Kitchen plug for 1,500 tokens.")
 	require.Contains(t, said, "account 5 until 14 Mar 2026, 12:01 UTC")
 	require.Contains(t, said, "rejected if a third party has access after 14 Mar 2026, 12:01 UTC")
 	require.NotContains(t, f.read(fmt.Sprintf("/devices/%x", plug)), "350 tokens an hour", "the topic is suspended")

@@ -82,6 +82,40 @@ func formatCallPrices(routes direct.Routes) string {
 	return summary
 }
 
+// firstPaidPath returns the escaped path of the first route that has a price, or "".
+func firstPaidPath(routes direct.Routes) string {
+	for _, r := range routes {
+		if r.Price > 0 && !r.Owner {
+			return escapePath(r.Path)
+		}
+	}
+	return ""
+}
+
+// channelPayers summarises the accounts that have an open channel with a deposit to a device.
+type channelPayers struct {
+	Payee  uint64 // the device's account
+	First  string // the name of one payer
+	Others bool   // whether there are further payers
+}
+
+// payersOf returns the payers of a device, or nil if there are none.
+func (s *server) payersOf(v *ledger.View, d *market.Device) *channelPayers {
+	payee := v.State.AccountOf(d.Key)
+	ids := v.Channels[payee]
+	var payers []uint64
+	for _, id := range ids[:min(len(ids), maxScannedRecords/maxCards)] {
+		if c, _ := v.Channel(id); c.Payee == payee && c.State == market.ChannelOpened && c.Deposit > 0 {
+			payers = append(payers, c.Payer)
+		}
+	}
+	if len(payers) == 0 {
+		return nil
+	}
+	first := slices.Min(payers)
+	return &channelPayers{payee, s.namedAccount(first).Name, first < slices.Max(payers)}
+}
+
 // callOffer is a device's price list.
 type callOffer struct {
 	Device         market.ID

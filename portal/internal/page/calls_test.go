@@ -58,11 +58,11 @@ func TestPagesOfferPaidCalls(t *testing.T) {
 	f, id := newCallsFixture(t, direct.Listing{Address: "station.example:8443", Routes: weatherRoutes})
 	command := fmt.Sprintf("/forecast 2 tokens a call edgebft portal call %x/forecast --portal http://example.com", id)
 	pages := map[string][]string{
-		"/":         {"from 2 tokens a call", "without readings"},
-		"/channels": {command, "Show 1 more", "No device sells single readings", "direct payments are private"},
+		"/":         {"from 2 tokens a call", "Sells /forecast over HTTP", "without readings", "boris pays per call"},
+		"/channels": {command, "Show 1 more", "No device sells single readings", "direct payments are private", "a call paid off the ledger"},
 		fmt.Sprintf("/devices/%x", id): {
 			command, "GET /status free", "POST /valve owner only", "/valve -X POST", "/map 7 tokens",
-			"station.example:8443",
+			"station.example:8443", "boris pays per call",
 		},
 	}
 	for path, parts := range pages {

@@ -79,7 +79,12 @@ func (s *server) setValidatorHandler(running bool) http.HandlerFunc {
 			return
 		}
 		if err := s.options.SetValidator(r.Context(), id, running); err != nil {
-			http.Error(w, err.Error(), http.StatusConflict)
+			s.options.Log.Warn("cannot stop or restart a validator", "validator", id, "error", err)
+			text := "validator %d was not stopped. Restart the others, and wait until they are ready."
+			if running {
+				text = "validator %d did not restart."
+			}
+			http.Error(w, fmt.Sprintf(text, id)+" The portal's log has the cause.", http.StatusConflict)
 			return
 		}
 		http.Redirect(w, r, "/operator", http.StatusSeeOther)

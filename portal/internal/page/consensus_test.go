@@ -65,6 +65,7 @@ func TestValidatorButtonAcceptsOnlyItsOwnPage(t *testing.T) {
 		r.Host, r.Header = c.host, http.Header{"Sec-Fetch-Site": {c.site}, "Origin": {c.origin}}
 		f.ServeHTTP(w, r)
 		require.Equal(t, c.status, w.Code, c)
+		require.NotContains(t, w.Body.String(), "too few would remain")
 	}
 	text := f.get(http.StatusOK, "/operator")
 	for _, want := range []string{"rbft", "Leader in view 1", "7.0 tx/s", "1.0 ms", `Stop validator 1" disabled`} {
@@ -79,7 +80,7 @@ func TestOperatorChartsAndButtons(t *testing.T) {
 		const one = selector => document.querySelector(selector);
 		await until(() => one('#throughput').dataset.points === '2' && one('#latency').dataset.points === '2');
 		one('#validator-1 button').click();
-		await until(() => one('#consensus-error').textContent.includes('too few'));
+		await until(() => one('#consensus-error').textContent.includes('validator 1 was not stopped'));
 		one('#validator-0 button').click();
 		await until(() => one('#validator-0 button').textContent === 'Restart');
 		return one('#leader b').textContent`)

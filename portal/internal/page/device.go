@@ -53,6 +53,7 @@ type devicePage struct {
 	News       []activityItem
 	Software   *software
 	Calls      callOffer
+	Payers     *channelPayers // set only if CallsOnly is
 	// Station is set if the device has a charging tariff, and Insurable if the ledger accepts insurance policies.
 	Station, Insurable bool
 	// Hireable is set if a buyer can post a service that requires a minimum uptime of the device's readings.
@@ -86,6 +87,9 @@ func (s *server) fillDevicePage(v *ledger.View, in *sectorPageContext, id market
 	x.device, x.Maker = s.deviceOf(v, id, &d), s.namedAccount(d.OEM)
 	x.Software, x.Insurable = softwareOf(v, in, id, &d), v.Tier2On()
 	x.Free = s.previewOf(id, &d)
+	if x.CallsOnly {
+		x.Payers = s.payersOf(v, &d)
+	}
 	x.Hireable = v.Param(market.RulesVersion) >= holdCostRulesVersion && !d.Revoked && x.Free.Broker != ""
 	_, x.Station = v.Tariff(id)
 	owner, _ := v.Account(d.Owner)

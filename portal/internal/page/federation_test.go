@@ -18,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
+	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
 const hubChain, otherSite = 1_234_567_890, 4_000_000_000
@@ -72,18 +73,50 @@ func TestNothingShowsOutsideAFederation(t *testing.T) {
 func TestSiteShowsPaymentsAndUplink(t *testing.T) {
 	f, cut := newSiteFixture(t)
 	f.do(buyer, &market.RemoteTransfer{Chain: hubChain, Amount: 40})
-	require.Regexp(t, `(?s)hub: up.*>pending<.*from account 12 on chain 4000000000.*>received<.*cd000000.*>handed over<`+
+	require.Regexp(t, `(?s)hub: up.*>pending<.*from account 12 at chain 4000000000.*>received<.*cd000000.*>handed over<`+
 		`.*ab000000.*>returned</span> no account there`, f.get(http.StatusOK, "/federation?account=4"))
 	require.Contains(t, f.get(http.StatusOK, "/federation?account=3"), "No payments yet")
 	f.get(http.StatusNotFound, "/federation?account=x")
 	cut.Store(true)
 	for _, path := range []string{"/federation", "/operator"} {
 		require.Contains(t, f.get(http.StatusOK, path), "Uplink to the hub: down")
+		require.NotContains(t, f.get(http.StatusOK, path), "connection refused")
 	}
 	f.do(1, &market.PeerFreeze{Peer: hubChain})
 	text := f.get(http.StatusOK, "/federation?account=4")
 	require.Regexp(t, `(?s)hub: frozen.*never acknowledged`, text)
 	require.NotContains(t, text, "remoteTransfer")
+}
+
+func TestPagesNameKnownLedgersAndAccounts(t *testing.T) {
+	f, _ := newSiteFixture(t)
+	f.Handler.(*server).options.KnownLedger = func(chain uint32) (string, []founding.Account) {
+		switch chain {
+		case 7:
+			return "site 1", nil
+		case otherSite:
+			return "site 2", []founding.Account{{Account: 12, Name: "alice"}, {Name: "<bob>", Key: founding.Key{0xCD}}}
+		}
+		return "", nil
+	}
+	text := f.read("/federation?account=4")
+	for _, want := range []string{
+		"This is site 1 of a federation", "from alice at site 2", "to <bob> at site 2", "to key ab000000 at site 2",
+		"The hub |", "boris sent 20 tokens to site 2",
+	} {
+		require.Contains(t, text, want)
+	}
+	require.NotRegexp(t, fmt.Sprintf("%d|%d", uint32(otherSite), hubChain), text)
+	require.Regexp(t, `(?s)– site 1</title>.*>Site 1</a>.*Welcome to <strong>site 1<`, f.get(http.StatusOK, "/"))
+	path := fmt.Sprintf("/federation/recipient?chain=%d&key=%x", uint32(otherSite), [32]byte{0xCD})
+	require.JSONEq(t, `"<bob> at site 2"`, f.get(http.StatusOK, path))
+}
+
+func TestFrontPageWithoutDevicesBlamesNoFilter(t *testing.T) {
+	for want, f := range map[string]*fixture{"The hub of the federation": newHubFixture(t), "No devices yet": newFixture(t)} {
+		require.Contains(t, f.read("/"), want)
+		require.NotContains(t, f.read("/"), "No device matches")
+	}
 }
 
 func TestHubShowsItsSites(t *testing.T) {
@@ -118,7 +151,7 @@ func TestRemotePaymentInBrowser(t *testing.T) {
 		refusal, message  string
 	}{
 		"site": {site, 7, otherSite, "is this ledger", "stays pending until it reaches the hub"},
-		"hub":  {newHubFixture(t), 9, 8, "has frozen chain 9", "You have sent 1,000 tokens to chain 8."},
+		"hub":  {newHubFixture(t), 9, 8, "has frozen chain 9", "You have sent 1,000 tokens to key ef000000 at chain 8."},
 	} {
 		before, _ := c.account(buyer)
 		tab := c.openTab(c.newPortalHandler(), buyer)
@@ -134,7 +167,7 @@ func TestRemotePaymentInBrowser(t *testing.T) {
 		pay(c.refused, "1", c.refusal)
 		pay(c.accepted, "99999", "this costs 99,999 tokens")
 		pay(c.accepted, "1e3", c.message)
-		require.Contains(t, tab.Wait("tr", fmt.Sprint("to key ef000000 on chain ", c.accepted)), "pending")
+		require.Contains(t, tab.Wait("tr", fmt.Sprint("to key ef000000 at chain ", c.accepted)), "pending")
 		after, _ := c.account(buyer)
 		require.Equal(t, []uint64{before.Nonce + 1, before.Balance - 1000}, []uint64{after.Nonce, after.Balance})
 		require.Equal(t, "true", tab.Eval(`return document.documentElement.scrollWidth <= innerWidth`))

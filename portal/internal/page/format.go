@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -29,6 +30,12 @@ func formatTokens(v uint64) string {
 		return "1 token"
 	}
 	return groupDigits(v) + " tokens"
+}
+
+// capitalize converts the first letter to upper case.
+func capitalize(text string) string {
+	_, size := utf8.DecodeRuneInString(text)
+	return strings.ToUpper(text[:size]) + text[size:]
 }
 
 // pluralize formats a count with the singular or the plural of its noun.

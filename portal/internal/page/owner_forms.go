@@ -59,7 +59,8 @@ func (s *server) serveSensorDescription(w http.ResponseWriter, r *http.Request) 
 		Broker: q.Get("broker"), BrokerKey: [32]byte(key),
 	}.Describe(chain, device)
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
+		http.Error(w, "The device's description is not valid. Check its name, quantity and unit, and the broker's address.",
+			http.StatusBadRequest)
 		return
 	}
 	w.Header().Set("Content-Type", "application/td+json")

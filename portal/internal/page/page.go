@@ -52,6 +52,8 @@ type Options struct {
 	AccountName func(uint64) string
 	// ChosenName, if set, returns the name that an account gave itself, or "".
 	ChosenName func(uint64) string
+	// KnownLedger, if set, returns the name and the accounts of a ledger in the federation, or "" and nil.
+	KnownLedger func(chain uint32) (name string, accounts []founding.Account)
 	// SampleDevice returns the certificate and key of a device that a visitor may register; nil outside the demo.
 	SampleDevice func() (certificate []byte, key [32]byte)
 	// Consensus, if set, returns the protocol's state and recent history.
@@ -205,6 +207,7 @@ type layoutData struct {
 	Freshness            *freshnessNotice
 	Stall                *stallNotice
 	Federated            bool
+	Ledger               string // the ledger's name, if it has one
 	Body                 any
 }
 
@@ -213,6 +216,7 @@ func (s *server) render(w http.ResponseWriter, r *http.Request, status int, name
 	f := layoutData{Title: title, Here: name, Address: r.URL.RequestURI(), Every: pollInterval, Unproven: s.options.Unproven, Body: body}
 	s.ledger.View(func(v *ledger.View) {
 		f.Applied, f.Time, f.Federated = v.Position(), s.displayTime(v.Now()), isFederated(v)
+		f.Ledger, _ = s.knownLedger(v.Chain())
 	})
 	f.Freshness, f.Stall = s.freshness(), s.currentStall()
 	var b bytes.Buffer

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/portal/internal/exchange"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -228,6 +230,9 @@ type deviceCard struct {
 	device
 	Preview      preview
 	ReadingPrice uint64 // through a payment channel; 0 if not offered
+	// Route is a path that the device sells, and Payers are its customers. Both are set only if CallsOnly is.
+	Route  string
+	Payers *channelPayers
 }
 
 // searchPage is the template data of the front page.
@@ -242,6 +247,9 @@ type searchPage struct {
 	Found, Stations string
 	Next            string // the URL of the next page
 	Map             *deviceMap
+	Ledger          string // the ledger's name, if it has one
+	// NoDevices is set if the ledger has no device at all, and HubOnly if such a ledger is a hub.
+	NoDevices, HubOnly bool
 }
 
 func (s *server) serveSearch(w http.ResponseWriter, r *http.Request) {
@@ -263,6 +271,9 @@ func (s *server) serveSearch(w http.ResponseWriter, r *http.Request) {
 				x.Goods = append(x.Goods, s.deviceCardOf(v, m.id, d))
 			}
 		}
+		x.Ledger, _ = s.knownLedger(v.Chain())
+		x.NoDevices = v.Devices.Len() == 0
+		x.HubOnly = x.NoDevices && exchange.Describe(v.Federation()).Role == fedapi.RoleHub
 		if hasVersion5Rules(v) {
 			x.HoldPrice = v.Param(market.HoldPrice)
 		}
@@ -336,6 +347,9 @@ func (f *searchForm) Filtered() bool {
 
 func (s *server) deviceCardOf(v *ledger.View, id market.ID, d market.Device) deviceCard {
 	g := deviceCard{device: s.deviceOf(v, id, &d), Preview: s.previewOf(id, &d)}
+	if g.CallsOnly {
+		g.Route, g.Payers = firstPaidPath(s.listingOf(d.TDHash).Routes), s.payersOf(v, &d)
+	}
 	if s.options.Relay != nil && !d.Revoked {
 		if seller := s.options.Relay.Seller(v.State.AccountOf(d.Key)); seller != nil && seller.Price > 0 {
 			g.ReadingPrice = seller.Price

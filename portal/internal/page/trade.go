@@ -137,7 +137,7 @@ func (s *server) templateFuncs() template.FuncMap {
 	return template.FuncMap{
 		"grouped": unsigned(groupDigits), "tokens": unsigned(formatTokens), "wh": unsigned(formatWattHours), "signed": formatSigned, "words": humanize,
 		"hex": func(id market.ID) string { return hex.EncodeToString(id[:]) }, "short": shortID, "at": s.displayTime, "person": s.namedAccount,
-		"slotStart": s.slotStart,
-		"hash":      func(h market.Hash) string { return hex.EncodeToString(h[:]) },
+		"slotStart": s.slotStart, "capital": capitalize,
+		"hash": func(h market.Hash) string { return hex.EncodeToString(h[:]) },
 	}
 }

@@ -55,6 +55,19 @@ func (f *fixture) read(path string) string {
 	return strings.Join(strings.Fields(html.UnescapeString(text)), " ")
 }
 
+func TestFinePrintFollowsTheStory(t *testing.T) {
+	f := newFixtureWithRules(t, market.MaxRules(), func(g *market.Genesis) {
+		g.Params = append(g.Params, market.GenesisParam{Key: market.Tier, Value: 2})
+	})
+	for path, finePrint := range map[string]string{
+		"/charging": "overbilling", "/energy": "grid supplier", "/parcels": "ledger trusts", "/cover": "policy trusts",
+	} {
+		story, rest, _ := strings.Cut(f.read(path), "Recent activity")
+		require.NotContains(t, story, finePrint)
+		require.Contains(t, rest, finePrint)
+	}
+}
+
 // The pages show the exact amounts of the worked examples.
 func TestWorkedExamples(t *testing.T) {
 	all, err := stories.All(auth.ModelledApp(1))

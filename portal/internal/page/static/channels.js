@@ -3,7 +3,7 @@
 // The page of payment channels: opens channels, and shows a card for each channel of this browser's account.
 
 import { chart, quantity } from './chart.js';
-import { own, thingOf, tokens } from './find.js';
+import { nameOf, own, thingOf, tokens } from './find.js';
 import { edit, load } from './keys.js';
 import { Payer, unclosedChannels } from './payer.js';
 import { get, Problem, resume, send } from './send.js';
@@ -20,7 +20,7 @@ async function sellerOf(payee) {
   const unit = Object.values(thing?.properties ?? {}).find(p => p.unit)?.unit ?? '';
   const callsOnly = Boolean(thing?.['edge:direct']?.routes?.length) &&
     await get(`/v1/devices/${device}/offer`).then(() => false, e => e.status === 404);
-  return { device, unit, callsOnly, title: thing?.title ?? 'Account ' + payee };
+  return { device, unit, callsOnly, title: thing?.title ?? await nameOf(payee) };
 }
 
 class Card {

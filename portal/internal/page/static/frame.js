@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// The frame of every page: local times, and the account's name and balance in the header.
+// The frame of every page: local times, the keyboard focus, and the account's name and balance in the header.
 
 import { summaryOf, tokens } from './find.js';
+import { keepFocus } from './focus.js';
 import { load } from './keys.js';
 import { startTimes } from './times.js';
 
@@ -24,7 +25,11 @@ async function showAccount() {
 // While the portal is unreachable, the header keeps the last balance.
 const refresh = () => showAccount().catch(() => {});
 
-document.getElementById('sort')?.addEventListener('change', e => e.target.form.requestSubmit());
+document.getElementById('sort')?.addEventListener('change', ({ target: { form } }) => {
+  form.action = '/#sort'; // keeps the focus
+  form.requestSubmit();
+});
+keepFocus();
 startTimes();
 refresh();
 setInterval(() => document.hidden || refresh(), refreshMS);

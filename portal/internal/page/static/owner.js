@@ -2,7 +2,7 @@
 
 // What owners do with their devices: offer data, set prices, and sell the device itself. A sale is a draft, which the buyer signs, too.
 
-import { own, titleOf, tokens } from './find.js';
+import { nameOf, own, titleOf, tokens } from './find.js';
 import { hex, unhex } from './keys.js';
 import { rekey, saveNewKey } from './rekey.js';
 import { join } from './seal.js';
@@ -49,7 +49,7 @@ async function offer(form, tell) {
   }
   if (gateway && gateway.value !== (now.gateway ?? '')) {
     await send(wallet, 'gatewaySet', { device, gateway: gateway.value }, tell);
-    done.push(gateway.value ? `account ${gateway.value} may report its readings` : 'it has no gateway any more');
+    done.push(gateway.value ? `${await nameOf(gateway.value)} may report its readings` : 'it has no gateway any more');
   }
   if (sale.checked && (!now.checkedIn || now.minPrice !== least.value || term.changed || bidding.changed)) {
     await send(wallet, 'deviceCheckIn', {
@@ -169,8 +169,9 @@ async function showGrants(section, { sender, payload }) {
   }
   section.querySelector('.grants').textContent =
     `${limit} ${grants.length ? 'These accounts keep their access:' : 'No other account has access now.'}`;
-  section.querySelector('ul').replaceChildren(...grants.map(g => Object.assign(document.createElement('li'), {
-    textContent: `account ${g.account} until ${moment(status, g.end)}`,
+  const names = await Promise.all(grants.map(g => nameOf(g.account)));
+  section.querySelector('ul').replaceChildren(...grants.map((g, i) => Object.assign(document.createElement('li'), {
+    textContent: `${names[i]} until ${moment(status, g.end)}`,
   })));
 }
 
@@ -201,7 +202,7 @@ export async function showDraft(section, id, attempt, tell) {
   const link = section.querySelector('a');
   link.href = '/devices/' + device;
   link.textContent = await titleOf(device);
-  section.querySelector('.who').textContent = d.sender;
+  section.querySelector('.who').textContent = await nameOf(d.sender);
   section.querySelector('.price').textContent = tokens(price);
   await showGrants(section, d);
   section.hidden = false;

@@ -2,7 +2,7 @@
 
 // Replacement of a device's key. The owner saves a new key and then chooses that file, which proves that it was saved.
 
-import { accountOf, own, tokens } from './find.js';
+import { accountOf, nameOf, own, tokens } from './find.js';
 import { hex, newSeed, pair } from './keys.js';
 import { report } from './messages.js';
 import { Payer, unclosedChannels } from './payer.js';
@@ -24,14 +24,14 @@ async function settleChannels(wallet) {
   if (!device) return;
   for (const c of (await unclosedChannels(device.account)).filter(c => c.replaced)) {
     const payer = new Payer(wallet, status.chain, c), note = (text, kind) => report(c.channel, text, kind);
-    const risk = `The old key can still pay up to ${tokens(c.deposit)} to account ${c.owner ?? c.payee}`;
+    const risk = `The old key can still pay up to ${tokens(c.deposit)} to ${await nameOf(c.owner ?? c.payee)}`;
     try {
       await payer.startSettling(note);
       const { state, until } = payer.record;
       note(state === 'closed' ? '' : `${risk} until ${moment(status, until)}, when its payment channel closes. ` +
         'The new key needs a new channel.', 'warn');
     } catch (e) {
-      note(`${risk}, because account ${c.payer} could not settle its channel. ${e.message} ${retry}`, 'error');
+      note(`${risk}, because ${await nameOf(c.payer)} could not settle its channel. ${e.message} ${retry}`, 'error');
     }
   }
 }

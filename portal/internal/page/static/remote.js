@@ -15,8 +15,10 @@ export async function remoteTransfer(x, go, status, account) {
   if (cost > BigInt(balance)) {
     throw new Problem(`Nothing was paid: this costs ${tokens(cost)}, and you have ${tokens(balance)}.`);
   }
-  await go({ chain, amount, key: x.key.toLowerCase() });
-  const sent = `You have sent ${tokens(amount)} to chain ${chain}.`;
+  const key = x.key.toLowerCase();
+  const recipient = await get('/federation/recipient?' + new URLSearchParams({ chain, key }));
+  await go({ chain, amount, key });
+  const sent = `You have sent ${tokens(amount)} to ${recipient}.`;
   if (destination.state === 'open') return sent;
   return `${sent} The payment stays pending until it reaches the hub, which returns it if that site is unknown.`;
 }
