@@ -37,7 +37,7 @@ type channelCard struct {
 	Seller *titledDevice // nil unless the payee is a device
 	// Direct is true if the seller also accepts payment promises directly from payers, in which case no portal sees them.
 	Direct bool
-	// CallPrices summarises the prices of the seller's calls. It is empty if the seller sells none.
+	// CallPrices summarises the seller's current prices. It is empty unless the channel can pay only for calls.
 	CallPrices string
 	// Promises holds the channel's latest payment promises that passed through this portal, newest first.
 	Promises []relay.Payment
@@ -120,8 +120,8 @@ func (s *server) channelCard(v *ledger.View, id market.ID, t relay.Traffic, even
 		d, _ := v.Device(device)
 		l := s.listingOf(d.TDHash)
 		c.Direct = l.Address != "" || len(l.Routes) > 0
-		if !d.Revoked && firstPaidPath(l.Routes) != "" {
-			c.CallPrices = formatCallPrices(l.Routes)
+		if x := s.deviceOf(v, device, &d); x.CallsOnly && firstPaidPath(l.Routes) != "" {
+			c.CallPrices = x.CallPrices
 		}
 	}
 	applied := make(map[string]uint64)

@@ -4,6 +4,8 @@ package page
 
 import (
 	"encoding/hex"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,6 +40,23 @@ func TestActionsKeepTheFocusInBrowser(t *testing.T) {
 			seen.push(focused());
 		}
 		return seen.join(' ')`), "buttons that their action hides")
+}
+
+// The controls that load a page name themselves in its URL's fragment, which the browser focuses.
+func TestControlsThatLoadAPageKeepTheFocusInBrowser(t *testing.T) {
+	testenv.Needs(t, "Chromium")
+	f, _ := newSiteFixture(t)
+	tab := f.openTab(f.newPortalHandler(), buyer)
+	sorted := tab.Look("/", 1280, `
+		const select = document.getElementById('sort');
+		select.form.addEventListener('submit', e => e.preventDefault());
+		select.dispatchEvent(new Event('change'));
+		return select.form.getAttribute('action')`)
+	w := httptest.NewRecorder()
+	f.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "http://localhost/federation/uplink/cut", nil))
+	for id, path := range map[string]string{"sort": sorted, "cut-uplink": w.Header().Get("Location")} {
+		require.Equal(t, id, tab.Look(path, 1280, focusScript+`await frame(); return focused()`))
+	}
 }
 
 func TestRefreshThatRemovesTheFocusedElementInBrowser(t *testing.T) {

@@ -21,7 +21,7 @@ function restore() {
 
 export function keepFocus() {
   document.addEventListener('focusin', event => {
-    if (!restoring) path = event.composedPath().filter(e => e instanceof Element);
+    if (!restoring) path = event.composedPath().filter(e => e instanceof window.Element);
   });
   // If the focus is still gone after restore has run, the user gave it up, for example by closing a phone's keyboard.
   document.addEventListener('focusout', ({ target }) => setTimeout(() => {
