@@ -68,6 +68,9 @@ func (s *State) auctionDeposit(requester uint64, p *AuctionOpen) uint64 {
 //   - If the auction was cancelled early, the refund is at least the occupancy cost of the unused time.
 //
 // The refund never exceeds the deposit. The device's owner gets the rest.
+//
+// Since version 8, the treasury gets the refund if nothing was sold, because the requester's accomplices could outbid it
+// and default. The owner does not get it, because the owner's accomplices could do the same.
 func (s *State) settleAuctionDeposit(id ID, a *Auction) {
 	var refund uint64
 	if b := s.bids.get(partyKey{id, a.Requester}); b != nil && (b.State == BidWon || b.State == BidLost) {
@@ -79,7 +82,12 @@ func (s *State) settleAuctionDeposit(id ID, a *Auction) {
 	if s.Now() < a.biddingEnd() {
 		refund = max(refund, s.occupancyCost(s.msUntil(s.latestBidderDeadline(a.Mode, a.RevealUntil, a.PayMS, a.Opened)), a.Opened))
 	}
-	s.unlockFunds(a.Requester, PotBids, a.Deposit, a.Owner, a.Deposit-min(a.Deposit, refund))
+	refund = min(refund, a.Deposit)
+	s.unlockFunds(a.Requester, PotBids, a.Deposit, a.Owner, a.Deposit-refund)
+	if a.Phase == PhaseFailed && s.paysFinesToTreasury(a.Opened) {
+		s.debit(a.Requester, refund)
+		s.creditPot(Kitty, refund)
+	}
 	a.Deposit = 0
 }
 

@@ -7,7 +7,7 @@ import (
 )
 
 // This file enforces the state budget of version 8 of the rules. budget_charges.go says what counts against it, and
-// history.go prunes. A ledger without a budget behaves as under version 7.
+// history.go prunes. A ledger without a budget keeps its rows as under version 7.
 
 const (
 	budgetRulesVersion = 8

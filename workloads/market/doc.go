@@ -160,5 +160,6 @@
 // providers. service_hold.go has the hold cost, the fines and the unlocking of stake. Finally, version 7 adds payments
 // between ledgers; see federation.go.
 //
-// Version 8 adds the state budget; see budget.go. A ledger that has none behaves as under version 7.
+// Version 8 adds the state budget (budget.go) and rewinds of the clock (rewind.go). It also pays the treasury two kinds
+// of fines that a party to the trade could cause; see treasuryFinesVersion.
 package market

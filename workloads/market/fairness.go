@@ -36,6 +36,15 @@ func (s *State) usesOfferQueue(v *Service) bool {
 	return v.Opened != 0 && s.paramAt(RulesVersion, v.Opened) >= offerQueueVersion
 }
 
+// treasuryFinesVersion is the first version of the rules in which the treasury gets the fines that a party to the trade
+// could cause: a voter's bond in an epoch without a verdict, and the deposit for an auction whose candidates defaulted.
+const treasuryFinesVersion = 8
+
+// paysFinesToTreasury reports whether that rule applies to an object that was opened at the given position.
+func (s *State) paysFinesToTreasury(opened uint64) bool {
+	return s.paramAt(RulesVersion, opened) >= treasuryFinesVersion
+}
+
 // positionOrZeroBeforeV5 returns the current transaction's position, or 0 before version 5 of the rules. The result is
 // the value for the field Opened in the record types that gained this field in version 5.
 func (s *State) positionOrZeroBeforeV5() uint64 {

@@ -198,7 +198,8 @@ func (s *State) trySettleByQuorum(id ID, v *Service, epoch uint32, final bool) b
 	}
 	compensation := min(fines, j.Price)
 	fined := s.usesOfferQueue(v) && !j.Delayed && count[None]+count[Fail] >= v.Quorum
-	if fined {
+	// Since version 8, the provider gets no compensation, because it chooses the data that the voters must process.
+	if fined || s.paysFinesToTreasury(v.Opened) {
 		compensation = 0
 	}
 	s.credit(j.Provider, compensation)

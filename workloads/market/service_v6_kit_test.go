@@ -4,6 +4,7 @@ package market
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -274,9 +275,11 @@ func (c *txGenerator) adaptService(sender uint64, p Payload) {
 	}
 }
 
-// EachContractCase calls replay with the history of each of contractCases and queueCases.
+// EachContractCase calls replay with the history of each of contractCases, queueCases and fineCases.
 func EachContractCase(t *testing.T, replay func(t *testing.T, g *Genesis, ops [][]byte)) {
-	for rules, cases := range [][]contractCase{rulesV6: contractCases, offerQueueVersion: queueCases} {
+	for rules, cases := range [][]contractCase{
+		rulesV6: contractCases, offerQueueVersion: slices.Concat(queueCases, fineCases), treasuryFinesVersion: fineCases,
+	} {
 		for _, x := range cases {
 			t.Run(x.name, func(t *testing.T) {
 				c := newContractUnder(t, uint8(rules), x.mechanism)

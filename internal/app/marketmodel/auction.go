@@ -33,6 +33,7 @@ type auction struct {
 	escrow                        uint64
 	extensionCount                uint64
 	hasV5Rules                    bool   // opened under version 5 of the rules
+	hasV8Rules                    bool   // opened under version 8
 	deposit                       uint64 // paid by the requester
 	depositCoversUntil            uint64 // end of the time that the deposit pays for
 }
@@ -181,7 +182,11 @@ func (l *Ledger) settleDeposit(a *auction, phase market.Phase) {
 		refund = max(refund, l.reservationCostAt(a.depositCoversUntil-l.now, a.openPosition))
 	}
 	refund = min(refund, a.deposit)
-	l.accounts[a.requester].balance += refund
+	if a.hasV8Rules && phase == market.PhaseFailed {
+		l.treasury += refund
+	} else {
+		l.accounts[a.requester].balance += refund
+	}
 	l.accounts[a.owner].balance += a.deposit - refund
 	a.deposit = 0
 }
@@ -191,6 +196,7 @@ func (l *Ledger) startAuction(a auction, sender, nonce uint64) market.ID {
 	a.id = deriveID("BFTMKT/auction/v1", l.ownChainID, a.device.id, sender, nonce)
 	a.owner, a.phase, a.openPosition, a.bids = a.device.owner, market.PhaseCommit, l.appliedCount, make(map[uint64]*bid)
 	a.device.liveAuction, a.hasV5Rules = a.id, l.hasRulesVersion5()
+	a.hasV8Rules = l.rulesVersion >= 8
 	l.auctions[a.id] = &a
 	l.scheduleExpiry(a.biddingEnd(), market.ExpireAuctionClose, a.id)
 	return a.id

@@ -84,6 +84,7 @@ func New(g *market.Genesis) *Ledger {
 			provider: x.Provider, verdicts: make(map[uint32]*verdict),
 			offers: map[uint64]*offer{x.Provider: {price: x.Price, nextPrice: x.Price, stake: x.Stake, endEpoch: uint64(x.Post.Epochs), qualityHistory: []uint64{uint64(x.Q)}}},
 		}
+		v.hasV8Rules = l.rulesVersion >= 8
 		v.hasV5Rules, v.hasV6Rules, v.quorum = l.hasRulesVersion5(), l.rulesVersion >= 6, l.chooseQuorum(x.Client, &x.Post)
 		v.offers[x.Provider].device = x.Device
 		v.beginEpoch(x.Start)

@@ -213,7 +213,7 @@ func (v *service) countMissedVotes(j *verdict) {
 }
 
 // fineAbsentees handles an epoch whose votes reached no quorum. It fines the voters that did not vote, or did not
-// reveal their vote. The fines compensate the provider, or go to the treasury.
+// reveal their vote. The fines go to the treasury, but before version 8 they may compensate the provider.
 func (l *Ledger) fineAbsentees(v *service, j *verdict) {
 	var fines uint64
 	for _, x := range v.panelSeats(j) {
@@ -231,7 +231,8 @@ func (l *Ledger) fineAbsentees(v *service, j *verdict) {
 	against := slices.DeleteFunc(j.voters(), func(acct uint64) bool {
 		return !j.votes[acct].revealed || j.votes[acct].result.verdict == market.Pass
 	})
-	if j.isInconclusive = v.hasV7Rules && !j.startedLate && len(against) >= v.quorum; j.isInconclusive {
+	j.isInconclusive = v.hasV7Rules && !j.startedLate && len(against) >= v.quorum
+	if j.isInconclusive || v.hasV8Rules {
 		l.treasury += fines
 		return
 	}

@@ -40,6 +40,8 @@ type service struct {
 	hasV7Rules                             bool // posted under version 7 of the rules
 	postedAt, hourlyKeepOpenPrice, deposit uint64
 	cooldownDoublings                      int
+
+	hasV8Rules bool // posted under version 8 of the rules
 }
 
 type offer struct {
@@ -138,6 +140,7 @@ func (l *Ledger) servicePost(p *market.ServicePost) market.Code {
 		offers: make(map[uint64]*offer), verdicts: make(map[uint32]*verdict), hasV5Rules: l.hasRulesVersion5(),
 		auditor:    auditor,
 		hasV6Rules: l.rulesVersion >= 6, quorum: l.chooseQuorum(l.tx.Sender, p),
+		hasV8Rules: l.rulesVersion >= 8,
 		hasV7Rules: l.rulesVersion >= 7, postedAt: l.now, hourlyKeepOpenPrice: rate, deposit: deposit,
 	}
 	l.scheduleExpiry(satAdd(l.now, uint64(p.EpochMS)), market.ExpireServiceEpoch, id)
