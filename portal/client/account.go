@@ -10,10 +10,10 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/system/warn"
+	"github.com/edgebft/edgebft/portal/internal/feelimit"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -71,19 +71,15 @@ const (
 	retryInterval  = 250 * time.Millisecond
 )
 
-// maxFee is the highest fee that this process pays per transaction. The limit is needed because a portal can report any
-// fee, and fees have no proof.
-var maxFee atomic.Uint32
-
 // MostFee is the default maximum fee per transaction. SetMostFee overrides it.
 const MostFee = 100
 
-func init() { maxFee.Store(MostFee) }
+func init() { feelimit.Max.Store(MostFee) }
 
 // SetMostFee sets the maximum fee per transaction for all accounts in this process.
-func SetMostFee(fee uint32) { maxFee.Store(fee) }
+func SetMostFee(fee uint32) { feelimit.Max.Store(fee) }
 
-// errFeeTooHigh reports that the ledger's minimum fee exceeds maxFee.
+// errFeeTooHigh reports that the ledger's minimum fee exceeds the limit of this process.
 var errFeeTooHigh = errors.New("the fee is too high")
 
 // feeCacheTTL is how long Send reuses the minimum fee before fetching it again.
@@ -123,9 +119,9 @@ func (a *Account) refresh(ctx context.Context) error {
 	return nil
 }
 
-// checkFee returns an error if the fee exceeds maxFee.
+// checkFee returns an error if the fee exceeds the limit of this process.
 func (a *Account) checkFee() error {
-	if limit := maxFee.Load(); a.wallet.Fee > limit {
+	if limit := feelimit.Max.Load(); a.wallet.Fee > limit {
 		return fmt.Errorf("%w: the portal reports a fee of %d per transaction, and the limit is %d; if other portals confirm the fee (/v1/params), raise --max-fee", errFeeTooHigh, a.wallet.Fee, limit)
 	}
 	return nil

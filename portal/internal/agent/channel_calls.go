@@ -20,6 +20,7 @@ type activePaidCall struct {
 func (s *seller) Hold(ctx context.Context, id market.ID, interrupt func()) (paywall.Held, func(), error) {
 	own := &activePaidCall{interrupt, make(chan struct{})}
 	for {
+		self, _ := s.ledgerView.Self(ctx) // the paywall reports the error
 		s.mu.Lock()
 		c := s.channelWithID(id)
 		other, held := c.activeCall, paywall.Held{Largest: c.Promise, Closing: c.closing}
@@ -29,6 +30,11 @@ func (s *seller) Hold(ctx context.Context, id market.ID, interrupt func()) (payw
 			return held, func() {}, nil
 		}
 		if other == nil {
+			if err := s.checkClaimFee(self, c); err != nil {
+				s.mu.Unlock()
+				s.evictUnused(id)
+				return held, nil, err
+			}
 			c.activeCall = own
 			s.mu.Unlock()
 			return held, func() {

@@ -21,6 +21,9 @@ import (
 const (
 	claimInterval  = relay.MinSettle / 60
 	maxChannelIdle = 24 * time.Hour
+	// maxChannelMissing is how long the device keeps the promise of a channel that its portal does not have. The ledger
+	// has usually pruned such a channel, but the portal may also lag, or serve another ledger.
+	maxChannelMissing = 30 * 24 * time.Hour
 )
 
 func fetchChannel(ctx context.Context, c *client.Client, id market.ID) (r client.ChannelRecord, err error) {
@@ -100,14 +103,18 @@ func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel,
 	ctx, cancel := context.WithTimeout(ctx, claimInterval)
 	defer cancel()
 	r, err := fetchChannel(ctx, s.client, id)
-	if err != nil { // keep the promise even if the channel is not found: the portal may lag, or serve another ledger
+	if isNotFound(err) {
+		return s.noteMissing(id, c, now)
+	}
+	if err != nil {
 		return err
 	}
 	if r.State != "open" {
 		markClosed(s.Promises, id, s.log)
 	}
-	fee := s.deviceAccount.Fee()
+	fee := s.claimFee(ctx)
 	s.mu.Lock()
+	c.missingSince = time.Time{}
 	// Do not claim while a paid HTTP call is running. The next pass claims all of the channel's payments, including the
 	// payment for that call.
 	if c.activeCall != nil || s.channels[id] != c {
@@ -123,10 +130,7 @@ func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel,
 			s.log.Warn("a channel closed before its last promise was claimed",
 				"channel", fmt.Sprintf("%x", id), "promised", c.Cum, "paid", r.Paid)
 		}
-		c.closing = true
-		s.ledgerView.Evict(direct.ID(id))
-		delete(s.channels, id)
-		return s.file.remove(id)
+		return s.removeChannel(id, c)
 	}
 	idle := min(now.Sub(time.UnixMilli(int64(c.Time))), now.Sub(c.lastCallAt))
 	// A channel counts as spent only after an idle period. In that period, the payer can raise the deposit, or fetch the
@@ -140,6 +144,29 @@ func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel,
 		return nil
 	}
 	return s.claim(ctx, p)
+}
+
+// removeChannel deletes a channel's state and its stored promise. The caller holds mu.
+func (s *seller) removeChannel(id market.ID, c *sellerChannel) error {
+	c.closing = true
+	s.ledgerView.Evict(direct.ID(id))
+	delete(s.channels, id)
+	return s.file.remove(id)
+}
+
+// noteMissing records that the portal has no record of a channel, and removes the channel after maxChannelMissing.
+func (s *seller) noteMissing(id market.ID, c *sellerChannel, now time.Time) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case c.missingSince.IsZero():
+		c.missingSince = now
+		s.log.Warn("the portal has no record of a channel; it was probably closed and pruned",
+			"channel", fmt.Sprintf("%x", id), "promised", c.Cum)
+	case now.Sub(c.missingSince) > maxChannelMissing && c.activeCall == nil && s.channels[id] == c:
+		return s.removeChannel(id, c)
+	}
+	return nil
 }
 
 // minPrice returns the lowest price of a sale. A channel with a smaller remaining deposit is spent.
@@ -174,7 +201,7 @@ func (s *seller) closeOnRequest(ctx context.Context, p market.Promise) relay.Rep
 	case <-ctx.Done():
 		return refusePromise(http.StatusServiceUnavailable, "the device cannot claim now")
 	}
-	fee := s.deviceAccount.Fee()
+	fee := s.claimFee(ctx)
 	s.mu.Lock()
 	c := s.channelForPromise(p)
 	before := *c
@@ -196,6 +223,9 @@ func (s *seller) claim(ctx context.Context, p market.Promise) error {
 	claimed, err := s.redeem(ctx, s.client, p)
 	if claimed {
 		s.log.Info("claimed", "channel", fmt.Sprintf("%x", p.Channel), "tokens", p.Cum)
+	}
+	if err == nil {
+		s.releaseClaimFee(ctx, p.Channel)
 	}
 	return err
 }

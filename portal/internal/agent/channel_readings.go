@@ -4,9 +4,11 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"time"
 
+	"github.com/edgebft/edgebft/portal/internal/direct"
 	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -69,9 +71,11 @@ func (c *sellerChannel) reply(sold bool) relay.Reply {
 // sell exchanges a verified promise for a reading that has not been sold through this channel yet. It stores the
 // promise before it releases the reading, and discards the promise if no reading arrives.
 func (s *seller) sell(ctx context.Context, p market.Promise) relay.Reply {
+	self, _ := s.ledgerView.Self(ctx) // confirmTerms has read the record
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := s.channelForPromise(p); ; {
+		var feeProblem direct.Problem
 		switch {
 		case p.Cum <= c.Cum:
 			return c.reply(false)
@@ -82,6 +86,8 @@ func (s *seller) sell(ctx context.Context, p market.Promise) relay.Reply {
 		case p.Cum-c.Cum < s.ReadingPrice:
 			return refusePromise(http.StatusPaymentRequired,
 				"a reading costs %d, but the promise adds only %d", s.ReadingPrice, p.Cum-c.Cum)
+		case errors.As(s.checkClaimFee(self, c), &feeProblem):
+			return refusePromise(feeProblem.Status, "%s", feeProblem.Detail)
 		case c.lastSoldSeq < s.readingSeq && time.Since(s.measuredAt) < maxReadingAge:
 			sale := soldReading{p, c.Count + 1, uint64(s.measuredAt.UnixMilli()), s.latestReading}
 			if err := s.file.put(&sale); err != nil {

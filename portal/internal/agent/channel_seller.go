@@ -39,12 +39,14 @@ type seller struct {
 	client *client.Client
 	claimants
 	id            market.ID
+	ownerKey      direct.Key // the public key of Device.Owner; zero without it
 	scheme        protocols.AppScheme
 	chainID       uint32
 	log           *slog.Logger
 	ledgerView    *lastseen.View
 	tunnels       *paywall.Tunnels
 	tunnelLimiter *rate.Limiter
+	feeWarning    rate.Sometimes
 	// connected is set once claimants, id and chainID are valid.
 	connected       atomic.Bool
 	loggedInAtRelay chansync.SetOnce // set by the first login at the relay
@@ -68,6 +70,8 @@ type sellerChannel struct {
 	closing             bool
 	activeCall          *activePaidCall
 	lastCallAt          time.Time // time of the last paid call served by this process
+	claimed             bool      // the ledger has the last promise, and the view of the ledger shows the claim's fee
+	missingSince        time.Time // since when the portal has had no record of the channel; zero if it has one
 }
 
 // needsSeller reports whether the device uses payment channels. It also returns true for a device that sells nothing
@@ -85,8 +89,11 @@ func openSeller(d *Device) (s *seller, err error) {
 	s = &seller{
 		Device: d, client: client.New(d.Portal), scheme: auth.RealApp(), log: loggerOrDiscard(d.Logger),
 		channels: make(map[market.ID]*sellerChannel), readingArrived: make(chan struct{}),
-		closeSemaphore: make(chan struct{}, 1),
-		tunnels:        paywall.NewTunnels(), tunnelLimiter: rate.NewLimiter(tunnelsPerSecond, tunnelsPerSecond),
+		closeSemaphore: make(chan struct{}, 1), feeWarning: rate.Sometimes{Interval: time.Minute},
+		tunnels: paywall.NewTunnels(), tunnelLimiter: rate.NewLimiter(tunnelsPerSecond, tunnelsPerSecond),
+	}
+	if d.Owner != nil {
+		s.ownerKey = s.scheme.Public(*d.Owner)
 	}
 	s.ledgerView = lastseen.New(s.client, s.scheme.Public(d.Key), callsDir(d.Promises), s.log)
 	// If the device does not trade directly or has no promise file yet, leave it to seller.connect to open the file.

@@ -29,7 +29,19 @@ type Self struct {
 	MaxSettleMS uint64
 	// OwnerCaller is the holder of OwnerKey. It is cached so that even the owner's first call works during an outage.
 	OwnerCaller Caller
+	// ClaimFee is the fee for claiming a channel's payments. Claims and OwnerClaims count the claims that the device's
+	// account and its owner can afford, up to maxCountedClaims. Both are 0 without a fee, and OwnerClaims is also 0 if the
+	// ledger's rules do not let owners claim.
+	ClaimFee            uint32
+	Claims, OwnerClaims int
 }
+
+const (
+	// maxCountedClaims keeps Self unchanged while a large balance varies, because each change is written to disk.
+	maxCountedClaims = 4 * maxRecords
+	// ownerClaimsRulesVersion is the first version of the ledger's rules in which a device's owner can claim.
+	ownerClaimsRulesVersion = 6
+)
 
 // Caller identifies the account that has a given key. The field Device is zero unless a device has the same key.
 type Caller struct {
@@ -50,6 +62,14 @@ type account struct {
 	Account uint64 `json:",string"`
 	Key     direct.Key
 	Keys    struct{ First direct.Key }
+	Balance uint64 `json:",string"`
+}
+
+func (a account) affordableClaims(fee uint32) int {
+	if fee == 0 {
+		return 0
+	}
+	return int(min(a.Balance/uint64(fee), maxCountedClaims))
 }
 
 // readRecord reads a record from the portal. If the ledger lacks the record, readRecord returns nil and leaves the
@@ -124,6 +144,8 @@ func (v *View) readSelf(ctx context.Context, id direct.ID) (Self, time.Time, err
 		Params struct {
 			Recommended uint64 `json:"channel_settle_ms,string"`
 			Shortest    uint64 `json:"s_min_ms,string"`
+			Fee         uint32 `json:"minimum_fee,string"`
+			Version     uint64 `json:"rules_version,string"`
 		}
 	}
 	err = errors.Join(v.readRecord(ctx, &own, "/v1/accounts?key=%x", d.Key), v.readRecord(ctx, &owner, "/v1/accounts/%d", d.Owner),
@@ -131,8 +153,15 @@ func (v *View) readSelf(ctx context.Context, id direct.ID) (Self, time.Time, err
 	const week = 7 * 24 * 3_600_000
 	maxSettle := max(week, rules.Params.Recommended, rules.Params.Shortest)
 	caller, failure := v.readKeyHolder(ctx, d.Owner, owner.Key)
-	return Self{chain, id, d.Key, owner.Key, own.Account, d.Owner, d.Revoked, maxSettle, caller}, seen,
-		cmp.Or(err, failure)
+	self := Self{
+		Chain: chain, Device: id, Key: d.Key, OwnerKey: owner.Key, Account: own.Account, Owner: d.Owner, Revoked: d.Revoked,
+		MaxSettleMS: maxSettle, OwnerCaller: caller,
+		ClaimFee: rules.Params.Fee, Claims: own.affordableClaims(rules.Params.Fee),
+	}
+	if rules.Params.Version >= ownerClaimsRulesVersion && d.Owner != own.Account {
+		self.OwnerClaims = owner.affordableClaims(rules.Params.Fee)
+	}
+	return self, seen, cmp.Or(err, failure)
 }
 
 func (v *View) readCaller(ctx context.Context, key direct.Key) (c Caller, _ time.Time, err error) {

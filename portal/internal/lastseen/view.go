@@ -110,6 +110,11 @@ func (v *View) Start(ctx context.Context, device direct.ID) error {
 	return nil
 }
 
+// RereadSelf rereads the device's own records. Call it after a transaction that changes them.
+func (v *View) RereadSelf(ctx context.Context) error {
+	return v.self.readAndStore(ctx, v.loadDeviceID(), readTimeout)
+}
+
 // get returns the record for a key. It reads the ledger if the record is not cached, if a recheck is due, or if the
 // callback "sufficient" returns false for the cached record. The read counts against the requester.
 func (t *table[K, V]) get(ctx context.Context, key K, requester any, sufficient func(record[V]) bool,
@@ -228,7 +233,7 @@ func (t *table[K, V]) store(key K, r record[V], failure error) (changed bool) {
 
 // Refresh rereads all records, so that they are current when an outage begins.
 func (v *View) Refresh(ctx context.Context) error {
-	if err := v.self.readAndStore(ctx, v.loadDeviceID(), readTimeout); err != nil {
+	if err := v.RereadSelf(ctx); err != nil {
 		return err
 	}
 	defer v.save()
