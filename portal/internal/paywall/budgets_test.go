@@ -4,10 +4,12 @@ package paywall
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -138,6 +140,21 @@ func TestIdleTunnelsCannotBlockCallers(t *testing.T) {
 		}
 		f.expectAtOnce("200", anonymous, "GET "+direct.TermsPath)
 		require.Equal(f, "200 sunny", <-running)
+	})
+}
+
+func TestEvictedConnectionLeavesNoWaitingRequest(t *testing.T) {
+	runWithFixture(t, "unread body", func(f *fixture) {
+		var waiting context.Context
+		f.server.HandleChannel(http.MethodPost, "/wait", func(r *http.Request, _ direct.ID, _ direct.Key) (any, error) {
+			waiting = r.Context()
+			time.Sleep(time.Minute)
+			return nil, nil
+		})
+		f.beginStalledUpload(stranger, fmt.Sprintf("POST %s%x/wait", direct.ChannelsPath, direct.ID{}), direct.MaxBody)
+		require.NoError(f, waiting.Err())
+		require.NoError(f, waiting.Value(connectionKey{}).(*connection).Close())
+		require.Error(f, waiting.Err())
 	})
 }
 

@@ -50,7 +50,7 @@ func (l *fairListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &connection{Conn: raw, listener: l}
+	c := &connection{Conn: raw, listener: l, cancel: func() {}}
 	if remote, ok := raw.RemoteAddr().(*net.TCPAddr); ok {
 		c.address = remote.AddrPort().Addr()
 	}
@@ -100,6 +100,8 @@ type connection struct {
 	usedAt             atomic.Uint64
 	hasRequest         atomic.Bool
 	bytesBeforeRequest int
+	// cancel ends the waits of the connection's request. The server notices a close only while it reads.
+	cancel context.CancelFunc
 }
 
 func (c *connection) markUsed() { c.usedAt.Store(c.listener.clock.Add(1)) }
@@ -131,6 +133,7 @@ func (c *connection) Close() error {
 	c.listener.mu.Lock()
 	delete(c.listener.open, c)
 	c.listener.mu.Unlock()
+	c.cancel()
 	return c.Conn.Close()
 }
 
@@ -140,7 +143,9 @@ type connectionKey struct{}
 func trackConnections(server *http.Server) {
 	unwrap := func(c net.Conn) *connection { return c.(*tls.Conn).NetConn().(*connection) }
 	server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		return context.WithValue(ctx, connectionKey{}, unwrap(c))
+		conn := unwrap(c)
+		ctx, conn.cancel = context.WithCancel(ctx)
+		return context.WithValue(ctx, connectionKey{}, conn)
 	}
 	server.ConnState = func(c net.Conn, state http.ConnState) {
 		if state == http.StateActive {
