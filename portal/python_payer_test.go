@@ -91,6 +91,7 @@ func (s *pythonShop) buyInGo() {
 		defer response.Body.Close()
 		assert.Equal(s.t, "2", response.Header.Get(payer.PriceHeader))
 	}
+	s.transport.CloseIdleConnections() // waits for a refill
 }
 
 // requireCharged checks that the upstream served, and the payer paid for, exactly the given number of calls.
@@ -141,6 +142,7 @@ func TestPayerInPython(t *testing.T) {
 	step("proxy", s.portalProcess.url)
 	step("refusals", s.portalProcess.url)
 	s.requireCharged(5)
+	step("recovery", s.portalProcess.url)
 	step("retries", s.portalProcess.url)
 	s.buyInGo()
 	s.requireCharged(9)
@@ -172,4 +174,11 @@ func TestPayerInPython(t *testing.T) {
 	s.portalProcess.Kill()
 	require.Equal(t, printed, run(s.exampleFromManual()))
 	s.requireCharged(46)
+}
+
+func TestPayerFilesAndRepliesInPython(t *testing.T) {
+	testenv.Needs(t, "Python with cryptography")
+	skipIfShort(t)
+	python.Run(t, []string{"cryptography"},
+		"import runpy, sys; sys.path.insert(0, '../python'); runpy.run_path('testdata/payer_offline_cases.py')")
 }

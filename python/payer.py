@@ -10,10 +10,12 @@ It shares channels, limits and the list of payments with "edgebft portal call" a
 See paid-calls.md in docs/marketplace and docs/reference.
 """
 import base64
+import errno
 import fcntl
 import http.client
 import io
 import json
+import math
 import os
 import re
 import secrets
@@ -24,16 +26,18 @@ import struct
 import tempfile
 import threading
 import time
+import zlib
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any, BinaryIO
 from urllib.parse import quote, unquote, urlsplit
 from urllib.request import getproxies, proxy_bypass
 
 from cryptography import x509
+from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 from cryptography.hazmat.primitives.serialization import BestAvailableEncryption, Encoding, PrivateFormat
 
@@ -45,10 +49,19 @@ MAX_BODY, MAX_STORED, MAX_REPLY, MAX_RECORD, CHUNK = 8 << 20, 64 << 10, 128 << 1
 DIRECT_TIMEOUT, TUNNEL_TIMEOUT, RESPONSE_TIMEOUT, BODY_TIMEOUT = 3, 10, 75, 300  # seconds without data
 LEDGER_TIMEOUT, OPTIONAL_TIMEOUT = 20, 3  # seconds for the steps that a call needs, and for the others
 RETRY_TIME, RETRY_PAUSE, MAX_IDLE, CONFIRM_INTERVAL, RECHECK_INTERVAL, MAX_CHANNEL_AGE = 30, 0.2, 45, 5, 60, 86400
+EXCHANGE_TIMEOUT, DOWNLOAD_TIMEOUT = 180, 3600  # seconds in all for a short response, and for a long one of call()
+MAX_RESPONSE, MAX_PROBE = 64 << 20, 4 << 10  # bytes that call() reads, and that it sends to learn a price
+MAX_ROUTES, MAX_ROUTE_PATH = 64, 200
+# Without an explicit deposit, a channel holds the price of FIRST_DEPOSIT_CALLS calls, or DEPOSIT_GROWTH times the
+# amount that the device has earned. All channels to one device hold at most 1/SHARE_DIVISOR of the tokens.
+FIRST_DEPOSIT_CALLS, DEPOSIT_GROWTH, SHARE_DIVISOR = 10, 2, 10
+RESERVE_DIVISOR = 16  # sets the largest share of the daily limit that a checkpoint reserves
+DAY, DRIFT = 86400, 600  # seconds; a day may end DRIFT early, because the wall clock is corrected
+LOG_SEGMENT, MAX_LOG = 8 << 20, 64 << 20  # bytes
 MAX_OFFERS = 4  # per call: without a payment, and after refusals for the price, the total and the channel
 MAX_SETTLING = 8  # bounds the deposits that a device can lock by refusing one channel after another
 MIN_SETTLE_MS, MAX_LAG_MS = 3_600_000, 30_000
-SIGN_AGAIN = (106, 108)  # result codes: another program used the nonce, or the transaction expired
+NONCE_REPLAY, EXPIRED = 106, 108  # result codes
 NEVER_SOLD = re.compile(r"^/\.edgebft/|/[. ]+(/|$)|//|[\\;?#\x00-\x1f]|%[0-9a-fA-F]{2}")  # reserved or ambiguous paths
 
 
@@ -71,6 +84,7 @@ class OutcomeUnknown(PaymentError):
 
 
 BROKEN = (OSError, http.client.HTTPException)
+MALFORMED = (ValueError, LookupError, TypeError, OverflowError, RecursionError)  # from decoding a peer's JSON
 FAILED = (*BROKEN, ValueError, Refused, PaymentError)
 
 
@@ -90,7 +104,8 @@ class Response:
 class Payer:
     """Pays with the key in NAME.key, and stores its state in NAME.spending. Threads may share it.
 
-    portals is one URL, or several with commas between them.
+    If that directory is read-only, the state is stored below $XDG_STATE_HOME. portals is one URL, or several with
+    commas between them.
     """
 
     def __init__(self, portals: str, key_file: str | Path) -> None:
@@ -100,13 +115,14 @@ class Payer:
         self._seed = bytes.fromhex(text.decode())
         self._key = Ed25519PrivateKey.from_private_bytes(self._seed)
         self._ledger, self._tls = _Ledger(portals), _client_tls(self._key)
-        self._files = _Directory(Path(str(key_file).removesuffix(".key") + ".spending").absolute())
+        self._files = _directory_for(Path(str(key_file).removesuffix(".key") + ".spending").absolute(), self._key)
         self._devices: dict[str, _Device] = {}
 
     def call(self, device: str | bytes, path: str, body: bytes = b"", *, method: str = "",
              headers: Mapping[str, str] | None = None) -> Response:
-        """Makes a call and reads the response into memory. method defaults to GET, or to POST with a body.
+        """Makes a call and reads a response of up to 64 MiB. method defaults to GET, or to POST with a body.
 
+        The header Edgebft-Max-Price lowers the limit per call for this call.
         Returns any status of the upstream. Raises Refused if the device refuses, and otherwise a PaymentError. After a
         broken connection it retries for 30 seconds; the device executes and charges the call at most once.
         """
@@ -122,8 +138,9 @@ class Payer:
             yield _Call(self._device(device), method, path, body, headers or {}, cleanup, streaming=True).run()
 
     def close(self) -> None:
-        """Closes the idle connections. The channels stay open."""
+        """Waits for running refills, and closes the idle connections. The channels stay open."""
         for device in list(self._devices.values()):
+            device.await_refill()
             device.close_idle()
 
     def _device(self, device: str | bytes) -> "_Device":
@@ -146,10 +163,14 @@ class _Call:
             raise ValueError(f"{self.method} {path!r} is not a valid request, such as GET '/forecast'")
         if len(self.body) > MAX_BODY:
             raise ValueError(f"the body exceeds the limit of {MAX_BODY} bytes")
-        self.headers = {}
+        self.headers, self.max_price = {}, 1 << 64
         for name, value in headers.items():
             if not re.fullmatch(r"[\w!#$%&'*+.^`|~-]+", name, re.A) or re.search(r"[\x00-\x08\n-\x1f\x7f]", value):
                 raise ValueError(f"{name!r} is not a valid header")
+            if name.lower() == "edgebft-max-price":
+                if not re.fullmatch("[0-9]{1,20}", value):
+                    raise ValueError(f"{name}: {value!r} is not a valid number of tokens")
+                self.max_price = min(self.max_price, int(value))
             if not re.fullmatch("edgebft-.*|host|content-length|transfer-encoding", name, re.I):
                 self.headers[name.title()] = value.strip()
         self.key = self.headers["Idempotency-Key"] = self.headers.get("Idempotency-Key") or secrets.token_hex(16)
@@ -172,6 +193,9 @@ class _Call:
 
     def negotiate(self) -> "_Reply":
         """A call that cannot pay is also sent, because the price may have changed or the call may be a replay."""
+        if len(self.body) > MAX_PROBE and not self.device.routes:
+            with suppress(Refused):  # the refusal of the request then supplies the terms
+                self.device.update_routes(b"")
         for offers in range(MAX_OFFERS):
             route, unable = self.device.route(self.method, self.path), None
             try:
@@ -190,9 +214,11 @@ class _Call:
 
     def offer(self, route: str, price: int) -> None:
         self.headers.pop("Edgebft-Promise", None)
+        if price > self.max_price:
+            raise LimitReached(f"the call would cost {price}, and its maximum price is {self.max_price}")
         if price > 0:
             self.channel = self.channel or self.cleanup.enter_context(self.device.lock_channel())
-            promise = self.channel.promise(price, route[:200], f"{self.method} {self.path[:200]}")
+            promise = self.channel.promise(price, route[:200], f"{self.method} {self.path[:200]}", self.max_price)
             self.headers |= {"Edgebft-Promise": promise.hex(), "Edgebft-Price": str(price)}
 
     def send(self) -> "_Reply":
@@ -217,10 +243,14 @@ class _Call:
         reply = self.device.request(self.method, self.target, self.headers, self.body, RESPONSE_TIMEOUT)
         self.cleanup.callback(reply.abandon)
         reply.connection.sock.settimeout(BODY_TIMEOUT)
-        if "Edgebft-Price" not in reply.headers:  # a refusal or a replay
+        short = reply.length is not None and reply.length <= MAX_STORED
+        if short or "Edgebft-Price" not in reply.headers or "Edgebft-Refusal" in reply.headers:  # a replay has no price
             reply.load(MAX_REPLY)
-        elif not self.streaming or reply.length is not None and reply.length <= MAX_STORED:
-            reply.load()
+        elif self.streaming:
+            reply.connection.deadline = math.inf
+        else:
+            reply.connection.deadline = time.monotonic() + DOWNLOAD_TIMEOUT
+            reply.load(MAX_RESPONSE)
         return reply
 
     def settle(self, reply: "_Reply") -> int:
@@ -267,35 +297,51 @@ class _Channel:
         fields = bytes.fromhex(self.state["channel"]) + u64(total)
         return fields + self.device.payer._key.sign(b"BFTMKT/promise/v1" + _u32(self.state["chain"]) + fields)
 
-    def promise(self, price: int, route: str, call: str) -> bytes:
+    def promise(self, price: int, route: str, call: str, max_price: int) -> bytes:
         """Prepares the channel, counts a payment towards the limits, and signs it."""
         s, usable = self.state, self.exists()
         if usable and (s["pending"] or time.monotonic() > self.device.confirm_after):
+            refused, total = s["pending"] and self.risked, s["total"]
             usable = self.confirm()
+            # Another machine with the same key pays through the adopted channel, so leave the channel to it.
+            if usable and refused and s["adopted"] and s["total"] > total:
+                s.reset(chain=s["chain"])
+                usable = False
         with self.files.budget() as budget:
             _check_limits(budget, price, self.rise(price))  # before any deposit is locked
         self.fund(budget, price, usable)
         rise = self.rise(price)
         with self.files.budget() as budget:
-            if self.risked and self.risked + rise > budget["perCall"]:
+            if self.risked and self.risked + rise > min(budget["perCall"], max_price):
                 raise LimitReached("the device refused a promise that it can still claim; repeat the call")
             _check_limits(budget, price, rise)
-            budget.save(promised=budget["promised"] + rise)
+            budget["promised"] += rise
         self.risked += rise
+        self.device.busy_until = time.monotonic() + CONFIRM_INTERVAL
         s.save(signed=s["signed"] + rise, pending=self.payment(route, price, s["total"] + price, call))
         return self.sign(s["total"] + price)
 
+    def young(self) -> bool:
+        return time.time() - self.state["opened"] < MAX_CHANNEL_AGE
+
     def fund(self, budget: "_Record", price: int, usable: bool) -> None:
         """Refills or replaces the channel once half is spent, so that an outage finds the other half."""
-        s, needed = self.state, not usable or self.unspent() < price
+        s, device, needed = self.state, self.device, not usable or self.unspent() < price
         if not needed and (self.unspent() >= (budget["deposit"] or s["funded"]) // 2 or _recently(s["failed"])):
             return
+        if not needed and self.young() and time.monotonic() < device.busy_until:
+            if not (device.refill and device.refill.is_alive()):
+                arguments = device, _Record(s), price, budget["deposit"]
+                device.refill = threading.Thread(target=_refill_in_background, args=arguments)
+                device.refill.start()
+            return
         try:
-            _Funding(self, self.device.payer._ledger.begin(needed), price).run(usable)
-            if self.unspent() >= budget["deposit"] // 2:
+            _Funding(self, device.payer._ledger.begin(needed), price).run(usable)
+            if s["funded"] >= budget["deposit"] // 2:
                 return
         except FAILED as e:
-            if needed:
+            # an adopted channel may cover the price although its refill has failed
+            if needed and not (self.exists() and device.confirm_after and self.unspent() >= price):
                 kind = type(e) if isinstance(e, PaymentError) else PaymentError
                 raise kind(f"cannot open or refill the channel: {e}") from e
             if not self.exists():  # the replacement was interrupted
@@ -312,7 +358,7 @@ class _Channel:
             if e.problem.get("code") != "unknown_channel":
                 raise
             return False
-        except (*BROKEN, ValueError, LookupError, TypeError) as e:
+        except (*BROKEN, *MALFORMED) as e:
             raise PaymentError(f"cannot read the channel's total from the device: {e}") from e
         total = int.from_bytes(promise[16:24], "big")
         if total > s["total"] and not secrets.compare_digest(promise, self.sign(total)):  # Ed25519 is deterministic
@@ -326,6 +372,8 @@ class _Channel:
     def charged(self, total: int) -> None:
         """Records the device's total. It never falls, so the next promise restores what a power cut has lost."""
         s, pending = self.state, self.state.pop("pending", None)
+        if s["adopted"] and not s["signed"]:  # the total was counted and logged before the channel was adopted
+            s.update(total=total, signed=total)
         if pending and s["total"] < int(pending["total"]) <= total:
             self.files.append(pending)
             s["total"] = int(pending["total"])
@@ -342,23 +390,130 @@ class _Channel:
     def log(self, payment: dict[str, str], counted: int) -> None:
         """Records a payment that was not a call, and counts an amount towards the daily limit."""
         with self.files.budget() as budget:
-            budget.save(promised=budget["promised"] + counted)
+            budget["promised"] += counted
         self.files.append(payment)
 
+    def log_fee(self, fee: int) -> None:
+        if fee:
+            self.log(self.payment("fee", fee), fee)
 
-class _Funding:
+    def record_deposit(self, deposit: int, fee: int) -> None:
+        """Records the channel's deposit in the ledger. If that has grown, a refill was executed and cost the fee."""
+        if deposit > self.state["deposit"]:
+            self.state.save(deposit=deposit)
+            self.log_fee(fee)
+
+
+class _Depositor:
+    """Sizes and sends the deposits for a call. It does not need the channel's lock."""
+
+    def __init__(self, device: "_Device", ledger: "_Ledger", price: int, rise: int) -> None:
+        self.device, self.files, self.ledger, self.price = device, device.payer._files, ledger, price
+        self.rise = rise  # the amount that the daily limit must cover in addition to the fees
+        self.account, self.fee = ledger.account(device.payer._seed), ledger.minimum_fee()
+
+    def check_fees(self, transactions: int) -> "_Record":
+        """Returns the budget if it covers a number of transactions and the call that needs them."""
+        with self.files.budget() as budget:
+            _check_limits(budget, self.price, transactions * self.fee + self.rise)
+        return budget
+
+    def channels(self) -> tuple[int, list[dict[str, Any]], int]:
+        """Returns the device's account, the open and settling channels to it, and the deposits in all others."""
+        payee = int(self.ledger.ask("/v1/accounts?key=" + self.device.peer["key"])["account"])
+        records = self.account._channel_records()
+        elsewhere = sum(int(c["deposit"]) for c in records if int(c["payee"]) != payee)
+        return payee, [c for c in records if int(c["payee"]) == payee], elsewhere
+
+    def amount(self, s: "_Record") -> int:
+        """Returns how much to deposit in a channel, which is 0 if it covers the price and half of its target."""
+        _, channels, elsewhere = self.channels()
+        locked = sum(max(0, int(c["deposit"]) - int(c.get("claimed", 0)))
+                     for c in channels if c["channel"] != s["channel"])
+        balance = int(self.ledger.ask(f"/v1/accounts/{self.account.number}")["balance"])
+        unspent = max(0, s["deposit"] - s["total"])
+        funds = unspent + max(0, balance - self.fee)
+        if funds < self.price:
+            remedy = "transfer tokens to it"
+            if deposits := locked + elsewhere:
+                remedy += (f", or close its other channels, whose deposits are {deposits} "
+                           '("edgebft portal channel close")')
+            raise PaymentError(f"account {self.account.number} has {balance} tokens, but the call costs {self.price} "
+                               f"and the fee is {self.fee}; {remedy}")
+        target = _deposit_target(self.check_fees(0), self.price, max(s["total"], s["previous"]), funds, locked)
+        if unspent >= max(self.price, target // 2):
+            return 0
+        self.check_fees(1)
+        return target - unspent
+
+    def refill(self, state: "_Record", on_deposit: Callable[[int], None]) -> None:
+        """Sends at most one transaction. on_deposit gets the deposits that the ledger has before and after it."""
+        s, path = _Record(state), "/v1/channels/" + state["channel"]
+        with self.files.lock_account(self.ledger.remaining()):
+            record = self.ledger.ask(path)
+            if record["state"] != "open":
+                raise PaymentError(f"channel {s['channel']} is {record['state']}")
+            s["deposit"] = int(record["deposit"])
+            on_deposit(s["deposit"])
+            if not (amount := self.amount(s)):
+                return
+            try:
+                self.account.send("ChannelDeposit", bytes.fromhex(s["channel"]), amount, fee=self.fee)
+            except Refused:  # an interrupted refill may have used the nonce
+                amount = int(self.ledger.ask(path)["deposit"]) - s["deposit"]
+                if amount <= 0:
+                    raise
+            on_deposit(s["deposit"] + amount)
+
+
+def _deposit_target(limits: "_Record", price: int, earned: int, funds: int, locked: int) -> int:
+    """Returns the unspent deposit that a channel should have. locked is in the other channels to its device."""
+    if limits["deposit"]:
+        return max(price, min(funds, limits["deposit"]))
+    wanted = max(FIRST_DEPOSIT_CALLS * price, DEPOSIT_GROWTH * earned)
+    return max(price, min(wanted, limits["perDay"], funds, (funds + locked) // SHARE_DIVISOR - locked))
+
+
+def _refill_in_background(device: "_Device", s: "_Record", price: int, explicit_deposit: int) -> None:
+    deposits: list[int] = []
+    fee, failed = 0, True
+    with suppress(*FAILED):
+        depositor = _Depositor(device, device.payer._ledger.begin(needed=False), price, 0)
+        fee = depositor.fee
+        depositor.rise = s["deposit"] - s["total"] if fee else 0  # the calls that run meanwhile must leave the fee
+        depositor.refill(s, deposits.append)
+        failed = False
+    # After a timeout, the next refill reads the deposit from the ledger.
+    with suppress(*FAILED), device.lock_channel(OPTIONAL_TIMEOUT) as channel:
+        if channel.state["channel"] != s["channel"]:
+            return
+        for deposit in deposits:
+            channel.record_deposit(deposit, fee)
+        if not failed:
+            channel.state.save(funded=max(0, channel.state["deposit"] - s["total"]))
+            try:
+                channel.confirm(OPTIONAL_TIMEOUT)  # the device must see the deposit before an outage
+            except FAILED:
+                failed = True
+        if failed or channel.state["funded"] < explicit_deposit // 2:
+            channel.state.save(failed=int(time.time()))
+
+
+class _Funding(_Depositor):
     """The ledger's part of a call."""
 
     def __init__(self, channel: _Channel, ledger: "_Ledger", price: int) -> None:
-        self.channel, self.state, self.ledger, self.price = channel, channel.state, ledger, price
-        self.account, self.fee = ledger.account(channel.device.payer._seed), ledger.minimum_fee()
+        super().__init__(channel.device, ledger, price, channel.rise(price))
+        self.channel, self.state = channel, channel.state
 
     def run(self, usable: bool) -> None:
         if self.state["opening"]:
             self.finish_opening(resumed=True)
+        if not self.channel.exists() and not self.state["chain"]:
+            usable = self.adopt()
         if self.channel.exists():
             self.renew(usable)
-        while not self.channel.exists():  # another program may use the nonce first
+        if not self.channel.exists():
             self.open()
         while not self.channel.confirm():  # the device cannot look the channel up during an outage
             if self.ledger.remaining() <= 0:
@@ -368,30 +523,49 @@ class _Funding:
     def record(self) -> dict[str, Any]:
         return self.ledger.lookup("/v1/channels/" + self.state["channel"])
 
+    def period(self) -> int:
+        params = self.ledger.ask("/v1/params")["params"]
+        return max(MIN_SETTLE_MS, int(params.get("channel_settle_ms", 0)), int(params["s_min_ms"]))
+
+    def adopt(self) -> bool:
+        """Continues the largest open channel to the device, if any, and returns whether the device accepts it.
+
+        Channels for single readings, which have a price, are left alone.
+        """
+        period = self.period()
+        suitable = [c for c in self.channels()[1] if c["state"] == "open" and not int(c.get("price", 0))
+                    and MIN_SETTLE_MS <= int(c["settleMs"]) <= period]
+        if not suitable:
+            return False
+        best = max(suitable, key=lambda c: int(c["deposit"]))
+        self.state.reset(channel=bytes.fromhex(best["channel"]).hex(), chain=self.ledger.ask("/v1/status")["chain"],
+                         opened=int(time.time()), deposit=int(best["deposit"]), adopted=True)
+        return self.channel.confirm()
+
     def renew(self, usable: bool) -> None:
         """Refills the channel or closes it."""
         s, record = self.state, self.record()
-        young = time.time() - s["opened"] < MAX_CHANNEL_AGE
         if not record and usable:
             raise PaymentError("the portal does not have the channel; it may be behind")
-        if int(record.get("deposit", 0)) > s["deposit"]:  # an interrupted refill was executed
-            s.save(deposit=int(record["deposit"]))
-            self.log_fee()
+        self.channel.record_deposit(int(record.get("deposit", 0)), self.fee)  # of an interrupted refill
         if record.get("state") == "open":
             unseen = not s["signed"] and not self.channel.refused  # the device's portal may be behind
-            if (usable or unseen) and (young or not self.can_replace()):
+            if (usable or unseen) and (self.channel.young() or not self.can_replace()):
                 s["deposit"] = int(record["deposit"])
-                return self.refill()
+                self.refill(s, lambda deposit: self.channel.record_deposit(deposit, self.fee))
+                return s.save(funded=self.channel.unspent())
             record = self.close()
         paid = max(int(record.get("paid", 0)), int(record.get("claimed", 0)))
         if record.get("state") == "closed" and paid < s["signed"]:  # the unclaimed part of the promises is void
             self.channel.risked -= min(self.channel.risked, s["signed"] - paid)
-        self.drop(paid)
+        self.channel.charged(paid)
+        s.reset(chain=s["chain"], previous=s["total"])
+        self.rise = self.price
 
     def can_replace(self) -> bool:
         """After a request to close, the device refuses the old channel even if its claim fails."""
         with suppress(*FAILED):
-            self.amount(0)
+            self.amount(_Record())
             self.check_fees(2)
             status = self.ledger.ask("/v1/status")
             validators, follower = status.get("validators"), status.get("follower")
@@ -402,91 +576,61 @@ class _Funding:
 
     def close(self) -> dict[str, Any]:
         self.check_fees(2)  # of settling and of opening
-        self.channel.device.confirm_after = 0
+        self.device.confirm_after = 0
         request = json.dumps({"cum": "0", "signature": self.channel.sign(0)[24:].hex()}).encode()
-        with suppress(*FAILED):  # the ledger has the outcome
-            self.channel.device.ask(f"channels/{self.state['channel']}/close", request, self.ledger.remaining())
+        with suppress(*FAILED, *MALFORMED):  # the ledger has the outcome
+            self.device.ask(f"channels/{self.state['channel']}/close", request, self.ledger.remaining())
         if self.record().get("state") == "open":
             try:
-                self.send("ChannelStartSettle")
+                with self.files.lock_account(self.ledger.remaining()):
+                    self.account.send("ChannelStartSettle", bytes.fromhex(self.state["channel"]), fee=self.fee)
+                self.channel.log_fee(self.fee)
             except Refused:
                 if self.record().get("state") == "open":
                     raise
         return self.record()
 
-    def drop(self, paid: int) -> None:
-        self.channel.charged(paid)
-        self.state.clear()
-        self.state.save()
-
-    def amount(self, unspent: int) -> int:
-        """Returns how much to add to an unspent deposit."""
-        balance = int(self.ledger.ask(f"/v1/accounts/{self.account.number}")["balance"])
-        funds = unspent + max(0, balance - self.fee)
-        if funds < self.price:
-            raise PaymentError(f"account {self.account.number} has {balance} tokens, but the call costs {self.price} "
-                               f"and the fee is {self.fee}; transfer tokens to it")
-        budget = self.check_fees(1)
-        target = max(self.price, min(funds, budget["deposit"] or min(budget["perDay"], funds // 2)))
-        return max(0, target - unspent)
-
-    def check_fees(self, transactions: int) -> "_Record":
-        """Returns the budget if it covers a number of transactions and the call that needs them."""
-        with self.channel.files.budget() as budget:
-            _check_limits(budget, self.price, transactions * self.fee + self.channel.rise(self.price))
-        return budget
-
-    def refill(self) -> None:
-        if amount := self.amount(self.channel.unspent()):
-            self.send("ChannelDeposit", amount)
-            self.state["deposit"] += amount
-        self.state.save(funded=self.channel.unspent())
-
-    def send(self, kind: str, *fields: int) -> None:
-        while True:
-            try:
-                self.account.send(kind, bytes.fromhex(self.state["channel"]), *fields, fee=self.fee)
-                return self.log_fee()
-            except Refused as e:
-                if e.problem.get("code") not in SIGN_AGAIN:
-                    raise
-            time.sleep(RETRY_PAUSE)
-
-    def log_fee(self) -> None:
-        if self.fee:
-            self.channel.log(self.channel.payment("fee", self.fee), self.fee)
-
     def open(self) -> None:
-        """Stores the transaction before it sends it, so that a crash leaves no deposit in an unknown channel."""
+        """Stores the transaction before it sends it, so that a crash does not lead to a second deposit.
+
+        It signs only once, because a portal could execute a transaction that it reports as rejected.
+        """
         ask, payer = self.ledger.ask, self.account.number
-        payee = int(ask("/v1/accounts?key=" + self.channel.device.peer["key"])["account"])
-        settling = sum(c["state"] == "settling" and int(c["payee"]) == payee for c in self.account._channel_records())
-        if settling >= MAX_SETTLING:
-            raise PaymentError(f"{settling} channels to this device are still settling; wait for their refunds")
-        params = ask("/v1/params")["params"]
-        period = max(MIN_SETTLE_MS, int(params.get("channel_settle_ms", 0)), int(params["s_min_ms"]))
-        fields, signers = (payee, self.amount(0), period), [(SENDER, payer, self.account.seed)]
-        status, nonce = ask("/v1/status"), int(ask(f"/v1/accounts/{payer}")["nonce"]) + 1
-        opening = base64.b64encode(sign_transaction(status, nonce, self.fee, "ChannelOpen", fields, signers)).decode()
-        channel = sha(b"BFTMKT/chan/v1", _u32(status["chain"]), u64(payer), u64(payee), u64(nonce))[:16]
-        self.state.save(channel=channel.hex(), chain=status["chain"], opened=int(time.time()), opening=opening)
-        self.channel.files.sync(self.state)
-        self.finish_opening(resumed=False)
+        with self.files.lock_account(self.ledger.remaining()):
+            payee, channels, _ = self.channels()
+            settling = sum(c["state"] == "settling" for c in channels)
+            if settling >= MAX_SETTLING:
+                raise PaymentError(f"{settling} channels to this device are still settling; wait for their refunds")
+            fields, signers = (payee, self.amount(self.state), self.period()), [(SENDER, payer, self.account.seed)]
+            status, nonce = ask("/v1/status"), int(ask(f"/v1/accounts/{payer}")["nonce"]) + 1
+            opening = sign_transaction(status, nonce, self.fee, "ChannelOpen", fields, signers)
+            channel = sha(b"BFTMKT/chan/v1", _u32(status["chain"]), u64(payer), u64(payee), u64(nonce))[:16]
+            self.state.reset(channel=channel.hex(), chain=status["chain"], opened=int(time.time()),
+                             opening=base64.b64encode(opening).decode(), previous=self.state["previous"])
+            self.files.sync(self.state)
+            self.finish_opening(resumed=False)
 
     def finish_opening(self, resumed: bool) -> None:
         """A resumed transaction may be refused because it was executed. Otherwise another program has this ID."""
+        s, adopted = self.state, False
         try:
-            self.ledger.post(base64.b64decode(self.state["opening"]))
+            self.ledger.post(base64.b64decode(s["opening"]))
         except Refused as e:
-            if not resumed or not self.record():
-                self.drop(0)
-                if e.problem.get("code") in SIGN_AGAIN:
+            if not self.record():
+                s.reset(previous=s["previous"])  # if the channel appears after all, the next call adopts it
+                if resumed and e.problem.get("code") in (NONCE_REPLAY, EXPIRED):
                     return
+                if e.problem.get("code") == NONCE_REPLAY:
+                    raise PaymentError("the portal reports that another program used the account at the same time; "
+                                       "repeat the call") from e
                 raise
-        deposit = int(self.ledger.ask("/v1/channels/" + self.state["channel"])["deposit"])
-        del self.state["opening"]
-        self.state.save(deposit=deposit, funded=deposit)
-        self.log_fee()
+            adopted = not resumed
+        deposit = int(self.ledger.ask("/v1/channels/" + s["channel"])["deposit"])
+        del s["opening"]
+        s.save(deposit=deposit, funded=deposit, adopted=adopted)
+        self.channel.refused = False
+        if not adopted:
+            self.channel.log_fee(self.fee)
 
 
 class _Ledger(Portal):
@@ -530,6 +674,12 @@ class _Device:
         self.idle: list[_Connection] = []
         self.recheck_after = self.confirm_after = 0.0
         self.holder = 0  # the thread that has locked the channel
+        self.busy_until = 0.0  # until then, a refill runs in the background
+        self.refill: threading.Thread | None = None
+
+    def await_refill(self) -> None:
+        if self.refill and self.holder != threading.get_ident():
+            self.refill.join()
 
     def find(self, recheck: bool = False) -> dict[str, Any]:
         """Returns the device's current record, or the last record seen."""
@@ -557,7 +707,7 @@ class _Device:
             return stored.save(revoked=bool(stored["revoked"] or record.get("revoked")))
         old = dict(stored)
         if (digest := record["tdHash"]) != stored["tdHash"]:
-            with suppress(*FAILED, AttributeError), ledger.open("/v1/things/" + digest) as response:
+            with suppress(*FAILED, *MALFORMED, AttributeError), ledger.open("/v1/things/" + digest) as response:
                 if sha(description := response.read(MAX_BODY)).hex() == digest:
                     address = json.loads(description).get("edge:direct", {}).get("address", "")
                     stored.update(tdHash=digest, address=_printable(address)[:260])
@@ -567,9 +717,13 @@ class _Device:
 
     def update_routes(self, refusal: bytes) -> None:
         """Stores the terms of a refusal, or fetches them, because a response to HEAD has no body."""
-        with suppress(*BROKEN, ValueError, LookupError, TypeError):
+        with suppress(*BROKEN, *MALFORMED):
             terms = json.loads(refusal)["terms"] if refusal else self.ask("terms", b"", RESPONSE_TIMEOUT)
-            self.routes = [(str(r["path"]), str(r.get("method", "")), int(r["price"])) for r in terms["routes"]]
+            routes = [(str(r["path"]), str(r.get("method", "")), int(r["price"])) for r in terms["routes"]]
+            if len(routes) > MAX_ROUTES or any(len(path.encode()) > MAX_ROUTE_PATH for path, _, _ in routes):
+                raise PaymentError(f"the device's terms exceed the limit of {MAX_ROUTES} routes with paths of "
+                                   f"{MAX_ROUTE_PATH} bytes")
+            self.routes = routes
 
     def route(self, method: str, path: str) -> tuple[str, int]:
         """Returns a route's path and price by the last terms."""
@@ -581,10 +735,10 @@ class _Device:
         return longest, next((prices[m] for m in (method, method.replace("HEAD", "GET"), "") if m in prices), 0)
 
     @contextmanager
-    def lock_channel(self) -> Iterator[_Channel]:
+    def lock_channel(self, timeout: float = math.inf) -> Iterator[_Channel]:
         if self.holder == threading.get_ident():
             raise PaymentError("paid calls to one device run in sequence; leave the with block of stream() first")
-        with self.payer._files.lock(self.name + ".channel.json") as state:
+        with self.payer._files.lock(self.name + ".channel.json", timeout) as state:
             try:
                 self.holder = threading.get_ident()
                 yield _Channel(self, state)
@@ -604,6 +758,7 @@ class _Device:
         connection = self.reuse() or self.dial()
         try:
             connection.sock.settimeout(timeout)
+            connection.deadline = time.monotonic() + EXCHANGE_TIMEOUT
             connection.send("\r\n".join(lines).encode() + body)
             return _Reply(connection, method, self.idle)
         except BaseException:
@@ -657,11 +812,11 @@ class _Reply(http.client.HTTPResponse):
             self.idle.append(self.connection)
         return data
 
-    def load(self, limit: int | None = None) -> None:
+    def load(self, limit: int) -> None:
         content = io.BytesIO()
         try:
             while content.write(self.receive()):
-                if limit and content.tell() > limit:
+                if content.tell() > limit:
                     raise PaymentError(f"the device's reply exceeds the limit of {limit} bytes")
         finally:
             self.abandon()
@@ -710,6 +865,7 @@ class _Connection:
         self.sock: socket.socket = pipe.sock if isinstance(pipe, _Tunnel) else pipe
         self.incoming, self.outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         self.tls = context.wrap_bio(self.incoming, self.outgoing)
+        self.deadline = time.monotonic() + TUNNEL_TIMEOUT  # the socket's timeout does not stop a peer that trickles
         try:
             self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self.drive(self.tls.do_handshake)
@@ -718,9 +874,16 @@ class _Connection:
                 raise ConnectionError("the peer's key is not the device's key in the ledger "
                                       "(the address is outdated, or the device still uses a replaced key)")
             self.flush()  # only now does the peer get the payer's certificate
+        except (x509.InvalidVersion, UnsupportedAlgorithm) as e:
+            pipe.close()
+            raise ConnectionError(f"the peer's certificate is not valid: {e}") from e
         except BaseException:
             pipe.close()
             raise
+
+    def check_deadline(self) -> None:
+        if time.monotonic() > self.deadline:
+            raise TimeoutError("the device did not respond in time")
 
     def drive(self, operation: Callable[..., Any], *args: int) -> Any:
         while True:
@@ -728,11 +891,13 @@ class _Connection:
                 return operation(*args)
             except ssl.SSLWantReadError:
                 self.flush()
+            self.check_deadline()
             if not self.incoming.write(self.pipe.recv(CHUNK)):
                 raise ConnectionError("the connection was closed")
 
     def flush(self) -> None:
         while self.outgoing.pending:
+            self.check_deadline()
             self.pipe.sendall(self.outgoing.read(CHUNK))
 
     def send(self, data: bytes) -> None:
@@ -816,76 +981,271 @@ class _Tunnel:
 
 
 class _Record(dict[str, Any]):
-    """A JSON object in a locked file, which is overwritten in place and padded with spaces. Missing fields are 0."""
+    """A JSON object in a locked file, which is overwritten in place and padded with spaces.
+
+    Missing fields are 0, as are all fields of a corrupt file.
+    """
 
     # The integers that are strings in JSON.
-    QUOTED = {"perCall", "perDay", "promised", "deposit", "funded", "total", "signed", "oem", "owner", "applied"}
+    QUOTED = {"perCall", "perDay", "promised", "reserved", "deposit", "funded", "total", "signed", "previous", "oem",
+              "owner", "applied"}
+    CHECKSUM = b',"crc32":'
+    file: io.FileIO
+    content = b""
+    condition = "empty"  # or "corrupt", "intact", or "unchecked" if release 0.5 wrote the file
 
-    def __init__(self, file: io.FileIO) -> None:
-        self.file, self.content = file, file.read(MAX_RECORD)
-        if self.content.strip(b"\0"):  # a power cut can leave a new file empty or zeroed
-            try:
-                stored = json.loads(self.content)
-                if stored["version"] != 1:
-                    raise PaymentError(f"{file.name!r} has format version {stored['version']}; upgrade this program")
-                self.update({k: int(v) if k in self.QUOTED else v for k, v in dict(stored["value"]).items()})
-            except (ValueError, LookupError, TypeError) as e:
-                raise PaymentError(f"{file.name!r} is corrupt ({e}); remove it") from e
+    @classmethod
+    def decode(cls, content: bytes, name: object) -> "_Record":
+        record = cls()
+        record.content = content
+        text = content.rstrip(b"\0 \n")  # a power cut can leave zeros at the end of a file that has grown
+        if not text:
+            return record
+        fields, checked, _ = text.rpartition(cls.CHECKSUM)
+        record.condition = "corrupt"
+        if checked and text != cls.with_checksum(fields):
+            return record
+        with suppress(*MALFORMED):
+            stored = json.loads(text)
+            if stored["version"] != 1:
+                raise PaymentError(f"{name} has format version {stored['version']}; upgrade this program")
+            record.update({k: int(v) if k in cls.QUOTED else v for k, v in dict(stored["value"]).items()})
+            record.condition = "intact" if checked else "unchecked"
+        return record
+
+    @classmethod
+    def read(cls, path: Path) -> "_Record":
+        """Reads a record without locking or creating its file."""
+        try:
+            with path.open("rb") as file:
+                return cls.decode(file.read(MAX_RECORD), path)
+        except FileNotFoundError:
+            return cls()
+
+    @classmethod
+    def with_checksum(cls, fields: bytes) -> bytes:
+        return fields + cls.CHECKSUM + b'"%08x"}' % zlib.crc32(fields)
 
     def __missing__(self, name: str) -> int:
         return 0
 
+    def encode(self) -> bytes:
+        value = {k: str(v) if k in self.QUOTED else v for k, v in self.items()}
+        content = self.with_checksum(json.dumps({"version": 1, "value": value}).encode()[:-1])
+        if len(content) > MAX_RECORD:
+            raise PaymentError(f"a record of {len(content)} bytes exceeds the limit of {MAX_RECORD}")
+        return content.ljust(MAX_RECORD)  # the size is fixed, because a file system may store a size before the data
+
     def save(self, **changes: object) -> None:
         self.update(changes)
-        value = {k: str(v) if k in self.QUOTED else v for k, v in self.items()}
-        content = json.dumps({"version": 1, "value": value}).encode().ljust(len(self.content))
-        if len(content) > MAX_RECORD:
-            raise PaymentError(f"{self.file.name!r} would exceed {MAX_RECORD} bytes")
-        if content != self.content:
+        if (content := self.encode()) != self.content:
             os.pwrite(self.file.fileno(), content, 0)
             self.content = content
 
+    def reset(self, **fields: object) -> None:
+        self.clear()
+        self.save(**fields)
 
-@dataclass
+
+def _boot_time() -> tuple[str, int]:
+    """Returns the ID of the machine's boot and the seconds since then. Both are empty on systems other than Linux."""
+    try:
+        uptime = float(Path("/proc/uptime").read_text().split()[0])
+        return Path("/proc/sys/kernel/random/boot_id").read_text().strip(), int(uptime)
+    except (OSError, ValueError, IndexError):
+        return "", 0
+
+
+def _limits(budget: _Record) -> dict[str, int]:
+    return {name: budget[name] for name in ("perCall", "perDay", "deposit")}
+
+
+def _restore(directory: Path, budget: _Record, boot: str) -> tuple[_Record, _Record]:
+    """Combines the checkpoint with a budget file that is missing, corrupt, from an earlier boot or from release 0.5.
+
+    Returns the allowance, which has no day if the directory has no limits, and the checkpoint.
+    """
+    checkpoint = _Record.read(directory / "limits.json")
+    a = _Record(checkpoint)
+    if not a["day"] and not budget["day"] and (checkpoint.condition != "empty" or budget.condition == "corrupt"):
+        raise PaymentError(f"the stored limits are corrupt in {directory}; set them again with "
+                           '"edgebft portal spending limit --per-call N --per-day N"')
+    rebooted = a.get("boot", "") != boot
+    if not budget["day"] or rebooted:  # the last promises may be missing from the budget file
+        a["promised"] = max(a["promised"], a["reserved"])
+    if rebooted:
+        a["renewAfter"] = 0
+    if budget["day"] and (not a["day"] or budget.condition == "unchecked"):
+        a.update(_limits(budget))
+    if budget.get("day", "") > a.get("day", ""):
+        a.update(day=budget["day"], promised=0, reserved=0, renewAfter=0)
+    if budget["day"] == a["day"]:
+        a["promised"] = max(a["promised"], budget["promised"])
+    return a, checkpoint
+
+
+def _renew(a: _Record) -> None:
+    """Begins a new day if the date has changed, and the time since boot confirms that the stored day is over.
+
+    If the stored day began in an earlier boot, either a later date or a whole day since boot suffices.
+    """
+    now = int(time.time())
+    day = time.strftime("%Y-%m-%d", time.gmtime(now))
+    if day == a["day"] and (a["renewAfter"] or not a["boot"]):
+        return
+    uptime = _boot_time()[1]
+    if a["renewAfter"] > uptime + DAY:  # a container can have its own uptime
+        a["renewAfter"] = 0
+    after = max(1, uptime + DAY - now % DAY - DRIFT)
+    if day != a["day"]:
+        if a["renewAfter"] and uptime >= a["renewAfter"]:
+            after = max(after, a["renewAfter"] + DAY - DRIFT)
+        elif a["renewAfter"] or day < a.get("day", "") and uptime < DAY:
+            return
+        a.update(day=day, promised=0, reserved=0)
+    if a["boot"]:
+        a["renewAfter"] = after
+
+
 class _Directory:
-    """The files that all of a key's programs share."""
+    """The files that all of a key's programs share. If read_only, the key's own directory, has limits, they apply."""
 
-    path: Path
+    def __init__(self, path: Path, read_only: Path | None = None) -> None:
+        self.path, self.boot, self.inherited = path, _boot_time()[0], _Record()
+        self.promised = 0  # by this program; a checkpoint reserves at most as much again
+        if read_only:
+            self.inherited = _restore(read_only, _Record.read(read_only / "budget.json"), self.boot)[0]
 
     def open(self, name: str, mode: str) -> io.FileIO:
-        self.path.mkdir(0o700, exist_ok=True)
+        self.path.mkdir(0o700, parents=True, exist_ok=True)
         return io.FileIO(str(self.path / name), mode, opener=lambda p, flags: os.open(p, flags | os.O_CREAT, 0o600))
 
+    def is_read_only(self) -> bool:
+        try:
+            self.open("budget.json", "r+").close()
+        except OSError as e:
+            return e.errno in (errno.EACCES, errno.EPERM, errno.EROFS)
+        return False
+
     @contextmanager
-    def lock(self, name: str) -> Iterator[_Record]:
+    def lock(self, name: str, timeout: float = math.inf) -> Iterator[_Record]:
         with self.open(name, "r+") as file:
-            fcntl.flock(file, fcntl.LOCK_EX)
+            _flock(file, timeout)
             try:
-                yield _Record(file)
+                record = _Record.decode(file.read(MAX_RECORD), file.name)
+                record.file = file
+                yield record
             finally:
                 fcntl.flock(file, fcntl.LOCK_UN)  # a forked child would keep the lock after the close
 
+    def lock_account(self, timeout: float) -> AbstractContextManager[_Record]:
+        """Waits until no other program of the directory is making a deposit, which would use the same nonce."""
+        return self.lock("account.lock", timeout)
+
     @contextmanager
     def budget(self) -> Iterator[_Record]:
-        with self.lock("budget.json") as budget:
-            today = datetime.now(timezone.utc).date()
-            if not budget["day"]:
-                budget.update(perCall=10, perDay=1000)
-            if budget["day"] not in (str(today), str(today + timedelta(days=1))):  # a clock may be set back
-                budget.update(day=str(today), promised=0)
-            yield budget
+        """Yields today's allowance, and stores its changes unless the block raises an exception."""
+        with self.lock("budget.json") as stored:
+            a, checkpoint = _Record(stored), _Record(stored)
+            if stored.condition != "intact" or stored["boot"] != self.boot:
+                a, checkpoint = _restore(self.path, stored, self.boot)
+            if self.inherited["day"]:
+                a.update(_limits(self.inherited) if a["day"] else self.inherited)
+            elif not a["day"]:
+                a.update(perCall=10, perDay=1000)
+            a["boot"] = self.boot
+            _renew(a)
+            changed = _Record(a)
+            try:
+                yield changed
+            except LimitReached:
+                self.store(stored, a, checkpoint)
+                raise
+            self.store(stored, changed, checkpoint)
+            self.promised += max(0, changed["promised"] - a["promised"])
+
+    def store(self, stored: _Record, a: _Record, checkpoint: _Record) -> None:
+        """Writes an allowance. It first writes a new checkpoint, unless the last one covers the allowance."""
+        if a["promised"] > a["reserved"] or any(a[k] != checkpoint[k] for k in a if k != "promised"):
+            a["reserved"] = a["promised"] + min(self.promised, a["perDay"] // RESERVE_DIVISOR)
+            with self.open("limits.json.tmp", "w") as file:
+                if file.write(a.encode()) != MAX_RECORD:
+                    raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), file.name)
+                os.fsync(file)
+            os.replace(self.path / "limits.json.tmp", self.path / "limits.json")
+            self.sync_names()
+        if a != stored or stored.condition != "intact":
+            stored.reset(**a)
+        if _limits(a) != _limits(checkpoint):  # release 0.5 reads only this file
+            self.sync(stored)
 
     def append(self, payment: dict[str, str]) -> None:
         with self.open(payment["time"][:10] + ".jsonl", "a") as log:
-            log.write(b"\n" + json.dumps(payment).encode())  # the newline also ends a torn line
+            written = log.write(b"\n" + json.dumps(payment).encode())  # the newline also ends a torn line
+            if (size := log.tell()) == written or size >= LOG_SEGMENT:
+                _flock(log, math.inf)
+                try:
+                    self.prune(log)
+                finally:
+                    fcntl.flock(log, fcntl.LOCK_UN)
+
+    def prune(self, log: io.FileIO) -> None:
+        """Makes room for a log file that is new or full. It deletes the oldest files, and renames a full file."""
+        path, own = Path(str(log.name)), os.fstat(log.fileno())
+        if not path.exists() or not os.path.samestat(own, path.stat()):  # another program has renamed the file
+            return
+        size, last = own.st_size, 0
+        for other in sorted(set(self.path.glob("*.jsonl")) - {path}, reverse=True):
+            if (number := other.stem.removeprefix(path.stem + ".")).isdecimal():
+                last = max(last, int(number))
+            with suppress(FileNotFoundError):  # another program may have been faster
+                size += other.stat().st_size
+                if size > MAX_LOG - LOG_SEGMENT:
+                    other.unlink()
+        if own.st_size >= LOG_SEGMENT:
+            path.rename(self.path / f"{path.stem}.{last + 1:06}.jsonl")
 
     def sync(self, record: _Record) -> None:
         os.fsync(record.file)
+        self.sync_names()
+
+    def sync_names(self) -> None:
         directory = os.open(self.path, os.O_RDONLY)
         try:
             os.fsync(directory)
         finally:
             os.close(directory)
+
+
+def _flock(file: io.FileIO, timeout: float) -> None:
+    """Locks a file. flock has no timeout, so a thread waits on a duplicate, and releases a lock that comes too late."""
+    if timeout == math.inf:
+        return fcntl.flock(file, fcntl.LOCK_EX)
+    duplicate = os.dup(file.fileno())
+    locked = threading.Event()
+
+    def wait() -> None:
+        try:
+            fcntl.flock(duplicate, fcntl.LOCK_EX)
+        finally:
+            os.close(duplicate)
+        locked.set()
+
+    threading.Thread(target=wait, daemon=True).start()
+    if not locked.wait(max(0, timeout)):
+        raise PaymentError(f"{file.name!r} is locked by another call")
+
+
+def _directory_for(own: Path, key: Ed25519PrivateKey) -> _Directory:
+    """Returns the directory next to the key, or its substitute if that is read-only."""
+    if not (directory := _Directory(own)).is_read_only():
+        return directory
+    state = Path(os.environ.get("XDG_STATE_HOME") or Path(os.environ.get("HOME", "")) / ".local/state")
+    directory = _Directory(state / "edgebft" / f"{public(key).hex()}.spending", own)
+    if not state.is_absolute() or directory.is_read_only():
+        raise PaymentError(f"cannot write next to the key or to {state}; set XDG_STATE_HOME to the absolute path of a "
+                           "writable directory")
+    return directory
 
 
 def _check_limits(budget: _Record, price: int, amount: int) -> None:
@@ -899,7 +1259,7 @@ def _check_limits(budget: _Record, price: int, amount: int) -> None:
 
 def _refusal(status: int, body: bytes) -> Refused:
     problem: dict[str, Any] = {"detail": f"status {status}"}
-    with suppress(ValueError, TypeError):
+    with suppress(*MALFORMED):
         problem.update(json.loads(body))
     return Refused({**problem, "status": status, "title": "Refused", "detail": _printable(problem["detail"])})
 

@@ -27,6 +27,7 @@ type callOptions struct {
 	portal, key, method, data, output string
 	headers                           []string
 	includeHeaders                    bool
+	maxPrice                          uint64
 }
 
 func portalCallCommand(c *common) *cobra.Command {
@@ -36,9 +37,9 @@ func portalCallCommand(c *common) *cobra.Command {
 Opens and refills the channel by itself, within the limits of "portal spending limit". DEVICE/.edgebft/terms lists
 the prices.
 
-Exits with code 1 for a status of 400 or more, which costs nothing, and with 4 at a spending limit. To repeat an
-interrupted call without paying twice, give both attempts the same header "Idempotency-Key".
-See docs/marketplace/paid-calls.md.`,
+Exits with code 1 for a status of 400 or more, which costs nothing, or for a redirect with --output, and with 4 at a
+spending limit. To repeat an interrupted call without paying twice, give both attempts the same header
+"Idempotency-Key". See docs/marketplace/paid-calls.md.`,
 		Example: `  edgebft portal call 00112233445566778899aabbccddeeff/forecast --key shop/keys/bob.key
   edgebft portal call 00112233445566778899aabbccddeeff/label -d @cow.jpg -H 'Content-Type: image/jpeg'`,
 	}
@@ -50,6 +51,7 @@ See docs/marketplace/paid-calls.md.`,
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "request header as 'NAME: VALUE'")
 	f.StringVarP(&o.data, "data", "d", "", "request body; @FILE reads a file unchanged, and @- the standard input")
 	f.StringVarP(&o.output, "output", "o", "", "file for the body of a successful response")
+	f.Uint64Var(&o.maxPrice, "max-price", 0, "highest price of this call, below the limit per call; 0 accepts only a free call")
 	f.BoolVarP(&o.includeHeaders, "include", "i", false, "also print the status and the response headers")
 	return withInterruptibleAction(cmd, func(ctx context.Context, args []string) error {
 		request, err := o.buildRequest(ctx, cmd, args[0])
@@ -98,6 +100,9 @@ func (o *callOptions) buildRequest(ctx context.Context, cmd *cobra.Command, targ
 		}
 		r.Header.Add(name, strings.TrimSpace(value))
 	}
+	if cmd.Flags().Changed("max-price") {
+		r.Header.Add(payer.MaxPriceHeader, fmt.Sprint(o.maxPrice))
+	}
 	if body != nil && r.Header["Content-Type"] == nil {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded") // as curl does
 	}
@@ -134,7 +139,11 @@ func (o *callOptions) call(c *common, request *http.Request) (err error) {
 			response.StatusCode, cmp.Or(chargedFailureNote(h), "; nothing was charged"))
 	}
 	if to := h.Get("Location"); response.StatusCode >= http.StatusMultipleChoices && to != "" {
-		printChannelNote(c, "Status %d redirects to %q.", response.StatusCode, to)
+		printChannelNote(c, "Status %d redirects to %.500q.", response.StatusCode, to)
+	}
+	if o.writesFile() && response.StatusCode >= http.StatusMultipleChoices && response.StatusCode != http.StatusNotModified {
+		return fmt.Errorf("%s was not written, because the service responded with status %d%s",
+			o.output, response.StatusCode, cmp.Or(chargedFailureNote(h), "; nothing was charged"))
 	}
 	return nil
 }

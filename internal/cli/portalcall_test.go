@@ -24,6 +24,10 @@ func echoRequest(w http.ResponseWriter, r *http.Request) {
 	if strings.HasSuffix(r.URL.Path, "/missing") {
 		w.WriteHeader(http.StatusNotFound)
 	}
+	if strings.HasSuffix(r.URL.Path, "/moved") {
+		w.Header().Set("Location", "/status")
+		w.WriteHeader(http.StatusFound)
+	}
 	fmt.Fprintf(w, "%s %s%s%s", r.Method, r.URL, r.Header.Get("Note"), body)
 }
 
@@ -70,6 +74,7 @@ func TestPaidCallsManual(t *testing.T) {
 		at("DEVICE/forcast"):                  "status 404: .*lists its routes",
 		at("DEVICE/forcast -X HEAD"):          "status 404: no_route",
 		at("DEVICE/forecast/../valve"):        "status 400",
+		at("DEVICE/status/moved -o none"):     "none was not written, because .* status 302",
 		at("DEVICE/forecast/missing -o none"): "status 404; nothing was charged",
 		at(strings.Repeat("1", 32)):           "does not exist",
 		buy + " -H 'Idempotency-Key: k'":      "status 422",
@@ -94,9 +99,10 @@ func TestPaidCallsManual(t *testing.T) {
 	} {
 		run(exit.Usage, call, want)
 	}
+	run(exit.Liveness, buy+" --max-price 0", "would cost 2, and its maximum price is 0")
 	run(exit.OK, limit+" --per-call 1 --json", `"perCall": ?"1"`)
 	run(exit.Liveness, buy, "the limit per call is 1")
 	run(exit.OK, list, id+` +/forecast .*\ntotal +8\n`)
 	run(exit.OK, list+" --json", `^(\{.*"amount":"2".*\n){4}$`)
-	run(exit.OK, end, "8 paid, 992 refunded")
+	run(exit.OK, end, "8 paid, 12 refunded")
 }

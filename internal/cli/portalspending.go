@@ -22,7 +22,8 @@ func portalSpendingCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "spending", Short: "limit and list what a key spends on calls",
 		Long: `Reads and changes the directory NAME.spending next to NAME.key, which "portal call" and the Go and Python
-clients share. Needs no portal. See docs/marketplace/paid-calls.md.`,
+clients share. For a read-only key, they use a directory below $XDG_STATE_HOME. Needs no portal.
+See docs/marketplace/paid-calls.md.`,
 	}
 	cmd.AddCommand(spendingLimitCommand(c), spendingListCommand(c))
 	return cmd
@@ -48,16 +49,17 @@ func spendingLimitCommand(c *common) *cobra.Command {
 	f := cmd.Flags()
 	f.Uint64("per-call", 0, "highest price of a call (initially 10)")
 	f.Uint64("per-day", 0, "tokens per UTC day, including fees (initially 1000)")
-	f.Uint64("deposit", 0, "tokens to keep in each channel; 0 is the daily limit, but at most half the balance")
+	f.Uint64("deposit", 0, "tokens to keep in each channel; 0 starts with ten calls' price and grows with use")
 	return withPayerTransport(cmd, func(ctx context.Context, t *payer.Transport) error {
 		l, used, err := t.Limits(ctx)
-		before := l
+		set := false
 		for name, limit := range map[string]*uint64{"per-call": &l.PerCall, "per-day": &l.PerDay, "deposit": &l.Deposit} {
 			if f.Changed(name) {
 				*limit, _ = f.GetUint64(name)
+				set = true
 			}
 		}
-		if err == nil && l != before {
+		if err == nil && set || f.Changed("per-call") && f.Changed("per-day") { // both replace corrupt limits
 			err = t.SetLimits(ctx, l)
 		}
 		if err != nil {
@@ -65,7 +67,7 @@ func spendingLimitCommand(c *common) *cobra.Command {
 		}
 		deposit := fmt.Sprint(l.Deposit)
 		if l.Deposit == 0 {
-			deposit = "the daily limit, but at most half the balance"
+			deposit = "grows with use, up to the daily limit or a tenth of the tokens"
 		}
 		return c.printResult(struct {
 			payer.Limits

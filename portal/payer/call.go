@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"net/http"
 	"strconv"
 	"strings"
@@ -29,7 +30,12 @@ const (
 	// maxPaymentAttempts bounds how often a call is sent. It allows for three refusals: one for an outdated price, one
 	// for an outdated channel total, and one for an outdated channel.
 	maxPaymentAttempts = 4
+	// maxProbeBytes is the size of the largest body that is sent to learn a route's price. Before a larger body, the payer
+	// fetches the terms.
+	maxProbeBytes = 4 << 10
 )
+
+var errLongReply = fmt.Errorf("the device's reply exceeds the limit of %d bytes", direct.MaxReply)
 
 // call holds the state of one invocation of Transport.RoundTrip.
 type call struct {
@@ -44,10 +50,11 @@ type call struct {
 	// amountAtRisk is this call's copy of channel.amountAtRisk. Another call may overwrite the original once the channel
 	// is unlocked.
 	amountAtRisk uint64
+	maxPrice     uint64
 }
 
 func newCall(d *device, r *http.Request, body []byte) (*call, error) {
-	c := &call{device: d, originalRequest: r, request: r.Clone(r.Context()), body: body}
+	c := &call{device: d, originalRequest: r, request: r.Clone(r.Context()), body: body, maxPrice: math.MaxUint64}
 	out := c.request
 	out.Method, out.URL.Scheme, out.URL.Path = cmp.Or(r.Method, http.MethodGet), "https", cmp.Or(r.URL.Path, "/")
 	out.Header, out.Host, out.TransferEncoding, out.Trailer = make(http.Header), "", nil, nil
@@ -56,7 +63,14 @@ func newCall(d *device, r *http.Request, body []byte) (*call, error) {
 			if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
 				return nil, fmt.Errorf("%w: %q is not a valid header", fs.ErrInvalid, name)
 			}
-			if !strings.HasPrefix(http.CanonicalHeaderKey(name), direct.HeaderPrefix) {
+			switch canonical := http.CanonicalHeaderKey(name); {
+			case canonical == MaxPriceHeader:
+				price, err := strconv.ParseUint(value, 10, 64)
+				if err != nil {
+					return nil, fmt.Errorf("%w: %s: %q is not a valid number of tokens", fs.ErrInvalid, canonical, value)
+				}
+				c.maxPrice = min(c.maxPrice, price)
+			case !strings.HasPrefix(canonical, direct.HeaderPrefix):
 				out.Header.Add(name, value)
 			}
 		}
@@ -109,6 +123,12 @@ func (c *call) run(ctx context.Context) (response *http.Response, err error) {
 // If the payment cannot be made, the request is still sent once without payment. This can help for two reasons: the
 // price may have changed, and the device may return the stored response of an earlier attempt.
 func (c *call) negotiatePayment(ctx context.Context) (*http.Response, error) {
+	if len(c.body) > maxProbeBytes && c.terms.Load() == nil {
+		// After any other error, the refusal of the request supplies the terms.
+		if err := c.fetchTerms(ctx); errors.Is(err, direct.ErrUnreachable) {
+			return nil, err
+		}
+	}
 	for offers := 1; ; offers++ {
 		route := c.routeOf(c.request)
 		offerErr := c.attachPayment(ctx, route)
@@ -135,17 +155,15 @@ func (c *call) negotiatePayment(ctx context.Context) (*http.Response, error) {
 
 // updateTerms stores the device's terms, which it takes from the body of a refusal. The response to a HEAD request has
 // no body, so the terms are then fetched separately.
-func (c *call) updateTerms(ctx context.Context, body []byte) (err error) {
-	var refusal direct.Refusal
+func (c *call) updateTerms(ctx context.Context, body []byte) error {
 	if c.request.Method == http.MethodHead {
-		err = c.activeLink.Ask(ctx, direct.TermsPath, nil, &refusal.Terms)
-	} else if json.Unmarshal(body, &refusal) != nil {
+		return c.fetchTerms(ctx)
+	}
+	var refusal direct.Refusal
+	if json.Unmarshal(body, &refusal) != nil {
 		return nil
 	}
-	if err == nil && refusal.Terms != nil {
-		c.terms.Store(refusal.Terms)
-	}
-	return err
+	return c.storeTerms(refusal.Terms)
 }
 
 // attachPayment signs a promise for the route's price and adds it to the request's headers.
@@ -154,11 +172,14 @@ func (c *call) attachPayment(ctx context.Context, route direct.Route) error {
 	if route.Price == 0 {
 		return nil
 	}
+	if route.Price > c.maxPrice {
+		return fmt.Errorf("%w: the call would cost %d, and its maximum price is %d", ErrLimit, route.Price, c.maxPrice)
+	}
 	if !c.holdsChannelLock {
 		if err := c.channel.lock(ctx); err != nil {
 			return err
 		}
-		c.holdsChannelLock, c.channel.amountAtRisk = true, c.amountAtRisk
+		c.holdsChannelLock, c.channel.amountAtRisk, c.channel.maxPrice = true, c.amountAtRisk, c.maxPrice
 	}
 	p, err := c.channel.signPromise(ctx, Payment{
 		Route: fmt.Sprintf("%.200s", route.Path), Amount: route.Price,
@@ -179,7 +200,7 @@ func (c *call) send(ctx context.Context) (response *http.Response, body []byte, 
 		}
 		start := time.Now()
 		response, body, err = c.attempt(ctx)
-		if err == nil || c.firstSentAt.IsZero() && errors.Is(err, direct.ErrUnreachable) {
+		if err == nil || errors.Is(err, errLongReply) || c.firstSentAt.IsZero() && errors.Is(err, direct.ErrUnreachable) {
 			return response, body, err
 		}
 		c.firstSentAt, broken = cmp.Or(c.firstSentAt, start), cmp.Or(broken, time.Now())
@@ -205,22 +226,49 @@ type bufferedBody struct{ *bytes.Reader }
 // Close implements io.Closer.
 func (bufferedBody) Close() error { return nil }
 
+// cancelingBody releases the context of a streamed response.
+type cancelingBody struct {
+	io.ReadCloser
+	cancel context.CancelCauseFunc
+}
+
+// Close implements io.Closer.
+func (b cancelingBody) Close() error {
+	defer b.cancel(nil)
+	return b.ReadCloser.Close()
+}
+
 func (c *call) attempt(ctx context.Context) (response *http.Response, body []byte, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer time.AfterFunc(exchangeTimeout, func() { cancel(errSlowDevice) }).Stop()
 	r := c.request.Clone(ctx)
 	if !c.firstSentAt.IsZero() {
 		r.Header.Set(direct.RetryHeader, strconv.FormatInt(time.Since(c.firstSentAt).Milliseconds(), 10))
 	}
 	direct.SetBodyOnce(r, c.body)
 	if response, err = c.activeLink.RoundTrip(r); err != nil {
+		cancel(nil)
 		return nil, nil, err
 	}
-	if response.ContentLength >= 0 && response.ContentLength <= direct.MaxStored || response.Body == http.NoBody ||
-		response.Header.Get(direct.PriceHeader) == "" { // refusals and replayed responses have no price
-		defer response.Body.Close()
-		body, err = io.ReadAll(io.LimitReader(response.Body, direct.MaxReply))
-		response.Body = bufferedBody{bytes.NewReader(body)}
+	if isStreamed(response) {
+		response.Body = cancelingBody{response.Body, cancel}
+		return response, nil, nil
 	}
+	defer cancel(nil)
+	defer response.Body.Close()
+	body, err = io.ReadAll(io.LimitReader(response.Body, direct.MaxReply+1))
+	if len(body) > direct.MaxReply {
+		return nil, nil, errLongReply
+	}
+	response.Body = bufferedBody{bytes.NewReader(body)}
 	return response, body, err
+}
+
+// isStreamed reports whether a response is long or of unknown length, and neither a refusal nor a replay. Those two
+// have no price.
+func isStreamed(response *http.Response) bool {
+	short := response.ContentLength >= 0 && response.ContentLength <= direct.MaxStored || response.Body == http.NoBody
+	return !short && response.Header.Get(PriceHeader) != "" && response.Header.Get(RefusalHeader) == ""
 }
 
 // recordCost records the cost of the call, and returns that amount. For a streamed response, the channel stays locked

@@ -20,6 +20,7 @@ import (
 
 func TestPaymentsListExactlyTheChargedCalls(t *testing.T) {
 	f := newFixture(t, withFee)
+	f.setLimits(1000, 100)
 	f.call("/free", "200 for 0, maker 1, owner 3, via "+f.device.Listen)
 	f.call("/valve", "403 for 0")
 	f.call("/a/../b", "400 for 0")
@@ -76,7 +77,10 @@ func TestRedirectsStayOnTheDeviceAndShareTheLimit(t *testing.T) {
 	f.call(strings.Repeat("/redirect?", 8)+"/forecast", "can already claim 10")
 	f.call("/redirect?edgebft://"+strings.Repeat("1", 32)+"/valve", "refusing a redirect")
 	f.call("/redirect?"+f.device.Upstream, "expected edgebft://")
-	f.requireSpent(4 + 10 + 2 + 2)
+	capped := f.request("/redirect?/forecast")
+	capped.Header.Set(MaxPriceHeader, "3")
+	require.Contains(t, outcome(f.payer, capped), "can already claim 2")
+	f.requireSpent(4 + 10 + 2 + 2 + 2)
 }
 
 func TestStreamedBodyHoldsTheChannelUntilItEnds(t *testing.T) {
@@ -132,6 +136,9 @@ func TestInvalidRequestsCostNothing(t *testing.T) {
 		"does not exist":        func(r *http.Request) { r.URL.Host = strings.Repeat("1", 32) },
 		"device 00000000":       func(r *http.Request) { r.URL.Host = strings.Repeat("0", 32) },
 		"not a valid header":    func(r *http.Request) { r.Header.Set("A", "\n") },
+		"ContentLength is 3":    func(r *http.Request) { r.Body, r.ContentLength = io.NopCloser(strings.NewReader("a")), 3 },
+		"number of tokens":      func(r *http.Request) { r.Header.Set(MaxPriceHeader, "-1") },
+		"maximum price is 1":    func(r *http.Request) { r.Header.Set(MaxPriceHeader, "1") },
 		"exceeds the limit":     func(r *http.Request) { r.Body = io.NopCloser(bytes.NewReader(make([]byte, 9<<20))) },
 	} {
 		r := f.request("/forecast")

@@ -3,9 +3,11 @@
 package payer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/edgebft/edgebft/portal/internal/direct"
@@ -28,6 +30,11 @@ type channel struct {
 	// spending limit per call applies to this sum. Otherwise a device could collect more than the limit by refusing each
 	// payment promise, and redeeming it anyway.
 	amountAtRisk uint64
+	// maxPrice is the current call's own limit, from MaxPriceHeader.
+	maxPrice   uint64
+	lastCallAt time.Time
+	// refillDone is set while a refill runs in the background, and closed when that ends. It needs no lock.
+	refillDone atomic.Pointer[chan struct{}]
 }
 
 func (c *channel) lock(ctx context.Context) error {
@@ -68,15 +75,17 @@ func (c *channel) signPromise(ctx context.Context, p Payment) (market.Promise, e
 	}
 	increase := c.promiseIncrease(p.Amount)
 	if _, err := d.budget.Update(ctx, func(a *spending.Allowance) error {
-		if increase > a.PerCall-min(a.PerCall, c.amountAtRisk) && c.amountAtRisk > 0 {
+		limit := min(a.PerCall, c.maxPrice)
+		if increase > limit-min(limit, c.amountAtRisk) && c.amountAtRisk > 0 {
 			return fmt.Errorf("%w: the device can already claim %d for a refused or redirected attempt, and the limit per "+
-				"call is %d; repeat the call or raise the limit", ErrLimit, c.amountAtRisk, a.PerCall)
+				"call is %d; repeat the call or raise the limit", ErrLimit, c.amountAtRisk, limit)
 		}
 		return a.Take(p.Amount, increase)
 	}); err != nil {
 		return market.Promise{}, err
 	}
 	c.amountAtRisk, s.Signed = c.amountAtRisk+increase, s.Signed+increase
+	c.lastCallAt = time.Now()
 	p.Total = s.Total + p.Amount
 	s.Pending = new(c.withTimeAndIDs(p))
 	if err := c.Save(); err != nil {
@@ -95,8 +104,16 @@ func (c *channel) withTimeAndIDs(p Payment) Payment {
 func (c *channel) prepare(ctx context.Context, price uint64) (err error) {
 	usable := c.exists()
 	if usable && (c.Value.Pending != nil || time.Since(c.syncedAt) > deviceSyncInterval) {
+		refused, total := c.Value.Pending != nil && c.amountAtRisk > 0, c.Value.Total
 		if usable, err = c.syncWithDevice(ctx); err != nil {
 			return err
+		}
+		// Another machine with the same key pays through the adopted channel, so leave the channel to it.
+		if usable && refused && c.Value.Adopted && c.Value.Total > total {
+			c.Value, usable = spending.Seller{Chain: c.Value.Chain}, false
+			if err := c.Save(); err != nil {
+				return err
+			}
 		}
 	}
 	allowance, err := c.device.budget.Update(ctx, nil)
@@ -114,7 +131,7 @@ func (c *channel) syncWithDevice(ctx context.Context) (usable bool, err error) {
 	d, s := c.device, &c.Value
 	var b direct.Balance
 	c.syncedAt = time.Time{}
-	err = d.link.Load().Ask(ctx, fmt.Sprintf("%s%x?deposit=%d", direct.ChannelsPath, s.Channel, s.Deposit), nil, &b)
+	err = d.ask(ctx, fmt.Sprintf("%s%x?deposit=%d", direct.ChannelsPath, s.Channel, s.Deposit), &b)
 	if c.reportedClosed = b.Closed; direct.Is(err, direct.UnknownChannel) || err == nil && b.Closed && b.Promise == "" {
 		return false, nil // the device cannot report the channel's total, so the caller must read it from the ledger
 	}
@@ -144,6 +161,9 @@ func (c *channel) trySyncWithDevice(ctx context.Context) {
 // device has lost its record of some payments in a power cut. The next promise then covers those payments too.
 func (c *channel) recordChargedTotal(total uint64) error {
 	s := &c.Value
+	if s.Adopted && s.Signed == 0 { // the total was counted and logged before the channel was adopted
+		s.Total, s.Signed = total, total
+	}
 	if p := s.Pending; p != nil && total >= p.Total && p.Total > s.Total {
 		if err := c.device.dir.Append(*p); err != nil {
 			return err
@@ -159,6 +179,22 @@ func (c *channel) recordChargedTotal(total uint64) error {
 	}
 	s.Pending = nil
 	return c.Save()
+}
+
+// recordDeposit records the channel's deposit in the ledger. If that has grown, a refill was executed and cost the fee.
+func (c *channel) recordDeposit(deposit, fee uint64) error {
+	if deposit <= c.Value.Deposit {
+		return nil
+	}
+	c.Value.Deposit = deposit
+	return cmp.Or(c.Save(), c.logFee(fee))
+}
+
+func (c *channel) logFee(fee uint64) error {
+	if fee == 0 {
+		return nil
+	}
+	return c.logPayment(Payment{Route: "fee", Amount: fee}, fee)
 }
 
 // logPayment records a payment that belongs to no call, such as a fee. The argument "counted" is the amount that counts

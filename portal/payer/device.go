@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -23,7 +24,15 @@ const (
 	// the timeout is optionalOpTimeout times the number of configured portals, but at most ledgerTimeout.
 	ledgerTimeout     = 20 * time.Second
 	optionalOpTimeout = 3 * time.Second
+	// exchangeTimeout bounds a request to a device, from the upload to the end of a response that is not streamed. The
+	// device allows a minute for the upload, and a minute for its upstream.
+	exchangeTimeout = 3 * time.Minute
+	// maxRoutes and maxRoutePathBytes bound the terms that a payer accepts, and so the work of matching a request.
+	maxRoutes         = 64
+	maxRoutePathBytes = 200
 )
+
+var errSlowDevice = fmt.Errorf("the device did not respond within %v", exchangeTimeout)
 
 // device is a transport's state for one device.
 type device struct {
@@ -120,6 +129,34 @@ func (d *device) refreshRecord(ctx context.Context, force bool) error {
 		}
 	}
 	d.recordCheckedAt.Store(new(time.Now()))
+	return nil
+}
+
+// ask fetches a path that the device serves itself.
+func (d *device) ask(ctx context.Context, path string, into any) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, exchangeTimeout, errSlowDevice)
+	defer cancel()
+	return d.link.Load().Ask(ctx, path, nil, into)
+}
+
+func (d *device) fetchTerms(ctx context.Context) error {
+	var terms *direct.Terms
+	if err := d.ask(ctx, direct.TermsPath, &terms); err != nil {
+		return err
+	}
+	return d.storeTerms(terms)
+}
+
+func (d *device) storeTerms(terms *direct.Terms) error {
+	if terms == nil {
+		return nil
+	}
+	tooLong := func(r direct.Route) bool { return len(r.Path) > maxRoutePathBytes }
+	if len(terms.Routes) > maxRoutes || slices.ContainsFunc(terms.Routes, tooLong) {
+		return fmt.Errorf("the device's terms exceed the limit of %d routes with paths of %d bytes",
+			maxRoutes, maxRoutePathBytes)
+	}
+	d.terms.Store(terms)
 	return nil
 }
 

@@ -212,6 +212,7 @@ func (f *fixture) request(path string) *http.Request {
 
 // outcome returns a call's status, price, maker, owner and path, or its error.
 func outcome(t *Transport, r *http.Request) string {
+	defer t.awaitRefills()
 	response, err := (&http.Client{Transport: t}).Do(r)
 	if err == nil {
 		defer response.Body.Close()

@@ -91,7 +91,7 @@ func TestSmallBalanceIsSpentCompletely(t *testing.T) {
 	testenv.Campaign(t)
 	f := newFixture(t, func(g *market.Genesis) { g.Accounts[buyer-1].Balance = 12 })
 	f.buy(1)
-	require.EqualValues(t, 6, f.channel().Deposit)
+	require.EqualValues(t, 2, f.channel().Deposit)
 	f.buy(5)
 	f.call("/forecast", "transfer tokens to it")
 	f.send(owner, &market.Transfer{To: buyer, Amount: 2})
@@ -155,7 +155,7 @@ func TestLostOpeningIsReplacedIfItsNonceWasUsed(t *testing.T) {
 	f.requireSpent(2)
 }
 
-func TestTwoDirectoriesWithOneKeyOpenSeparateChannels(t *testing.T) {
+func TestTwoDirectoriesWithOneKeyEndUpWithSeparateChannels(t *testing.T) {
 	f := newFixture(t)
 	f.setLimits(1000, 100)
 	other := f.newPayer(t.TempDir())
@@ -167,9 +167,18 @@ func TestTwoDirectoriesWithOneKeyOpenSeparateChannels(t *testing.T) {
 		}
 	}))
 	f.buy(1)
-	require.Len(t, f.channels(), 2)
+	require.Len(t, f.channels(), 1)
 	_, total := f.payments()
 	require.Equal(t, 2, total)
+	for range 2 {
+		require.Contains(t, outcome(other, f.request("/forecast")), paidCallOutcome)
+		f.buy(1)
+	}
+	require.Len(t, f.channels(), 2)
+	for _, c := range f.channels() {
+		require.NoError(t, c.Close(t.Context()))
+	}
+	require.Equal(t, -6*2, f.earnings(buyer))
 }
 
 func TestOutageLeavesTheRestOfTheDeposit(t *testing.T) {

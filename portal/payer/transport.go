@@ -18,7 +18,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -55,6 +57,9 @@ const (
 	ViaHeader = direct.HeaderPrefix + "Via"
 )
 
+// MaxPriceHeader, in a request, lowers the limit per call for that request. It is not sent to the device.
+const MaxPriceHeader = direct.HeaderPrefix + "Max-Price"
+
 // Transport is an http.RoundTripper for URLs of the form edgebft://DEVICE/PATH. It is safe for concurrent use, and
 // several processes may share its directory.
 type Transport struct {
@@ -69,14 +74,25 @@ type Transport struct {
 	devices map[direct.ID]*device
 }
 
-// Open returns the transport for the key file NAME.key. The transport stores its state in the directory NAME.spending.
+// Open returns the transport for the key file NAME.key. The transport stores its state in the directory NAME.spending
+// or, if that is read-only, below $XDG_STATE_HOME.
 // The parameter portals is a comma-separated list of URLs, as for client.New.
 func Open(portals, keyFile string) (*Transport, error) {
 	seed, err := founders.ReadSeed(keyFile)
 	if err != nil {
 		return nil, err
 	}
-	return New(portals, seed, strings.TrimSuffix(keyFile, founders.KeySuffix)+".spending"), nil
+	own := spending.Dir(strings.TrimSuffix(keyFile, founders.KeySuffix) + ".spending")
+	if !own.IsReadOnly() {
+		return New(portals, seed, string(own)), nil
+	}
+	substitute, err := spending.StateDir(auth.RealApp().Public(seed))
+	if err != nil {
+		return nil, err
+	}
+	t := New(portals, seed, string(substitute))
+	t.budget.ReadOnly = own
+	return t, nil
 }
 
 // New returns the transport for an account's private key. dir stores its limits, channels and payments.
@@ -96,27 +112,41 @@ func (t *Transport) Limits(ctx context.Context) (l Limits, used uint64, err erro
 
 // SetLimits stores the limits. They apply at once to all programs that use the directory.
 func (t *Transport) SetLimits(ctx context.Context, l Limits) error {
-	_, err := t.budget.Update(ctx, func(a *spending.Allowance) error {
-		a.Limits = l
-		return nil
-	})
-	return err
+	return t.budget.SetLimits(ctx, l)
 }
 
-// Payments passes the recorded payments to the callback, starting with the UTC day that contains the given time.
+// Payments passes the recorded payments to the callback, starting with the UTC day that contains the given time. The
+// log holds the newest 64 MiB of payments.
 func (t *Transport) Payments(since time.Time, each func(Payment)) error {
+	if t.budget.ReadOnly != "" {
+		if err := t.budget.ReadOnly.Payments(since, each); err != nil {
+			return err
+		}
+	}
 	return t.dir.Payments(since, each)
 }
 
-// CloseIdleConnections closes the connections that no call is using. The payment channels stay open.
+// CloseIdleConnections waits for running refills, and closes the connections that no call is using. The payment
+// channels stay open.
 func (t *Transport) CloseIdleConnections() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, d := range t.devices {
+	for _, d := range t.awaitRefills() {
 		if link := d.link.Load(); link != nil {
 			link.CloseIdleConnections()
 		}
 	}
+}
+
+// awaitRefills waits for the refills that run in the background, and returns all devices.
+func (t *Transport) awaitRefills() []*device {
+	t.mu.Lock()
+	devices := slices.Collect(maps.Values(t.devices))
+	t.mu.Unlock()
+	for _, d := range devices {
+		if done := d.channel.refillDone.Load(); done != nil {
+			<-*done
+		}
+	}
+	return devices
 }
 
 // RoundTrip makes a call. If the connection breaks, RoundTrip retries for 30 seconds; the device executes and charges
@@ -139,12 +169,15 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func readBody(r *http.Request) (body []byte, err error) {
-	if r.Body == nil {
-		return nil, nil
+	if r.Body != nil {
+		defer r.Body.Close()
+		body, err = io.ReadAll(io.LimitReader(r.Body, direct.MaxBody+1))
 	}
-	defer r.Body.Close()
-	if body, err = io.ReadAll(io.LimitReader(r.Body, direct.MaxBody+1)); len(body) > direct.MaxBody {
+	switch {
+	case len(body) > direct.MaxBody:
 		err = fmt.Errorf("%w: the body exceeds the limit of %d bytes", fs.ErrInvalid, direct.MaxBody)
+	case err == nil && r.ContentLength > 0 && r.ContentLength != int64(len(body)):
+		err = fmt.Errorf("%w: the body has %d bytes, but ContentLength is %d", fs.ErrInvalid, len(body), r.ContentLength)
 	}
 	return body, err
 }

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The steps of TestPayerInPython. Arguments: step, portal, key file and device. The price is 2, and the fee is 1."""
 import os
+import shutil
 import sys
 import tracemalloc
 from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from tempfile import TemporaryDirectory
 from unittest import TestCase
 from unittest.mock import patch
 
@@ -147,6 +149,21 @@ def replacement():
     with patch.object(payer._Funding, "finish_opening", side_effect=KeyboardInterrupt):
         raises(KeyboardInterrupt, "", buy)  # Go sends the stored transaction
     assert edit(name)["opening"]
+
+
+def recovery() -> None:
+    """Finds the channel and its total with the key alone."""
+    name = device + ".channel.json"
+    channel = edit(name)["channel"]
+    with TemporaryDirectory() as directory:
+        stateless = payer.Payer(portal, shutil.copy(key_file, directory))
+        stateless._files.path.joinpath(name).write_text('{"vers')
+        raises(payer.LimitReached, "maximum price is 1", stateless.call, device, "/echo",
+               headers={"Edgebft-Max-Price": "1"})
+        assert stateless.call(device, "/missing").status == 404
+        with stateless._files.lock(name) as found, stateless._files.budget() as budget:
+            assert (found["channel"], found["total"], budget["promised"]) == (channel, edit(name)["total"], 2), found
+        stateless.close()
 
 
 globals()[step]()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/portal/internal/bootclock"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 )
 
@@ -27,7 +28,7 @@ const (
 
 type storedView struct {
 	Version  int
-	Boot     bootClock
+	Boot     bootclock.Time
 	Newest   timedHeight
 	Self     Self
 	Callers  map[direct.Key]Caller
@@ -37,23 +38,6 @@ type storedView struct {
 type channelWithAge struct {
 	Channel
 	Age time.Duration
-}
-
-// bootClock is the time since boot, which measures elapsed time across process restarts. The wall clock is unsuitable,
-// because on a board without a clock battery it resumes from the time of the shutdown. bootClock is zero on systems
-// other than Linux.
-type bootClock struct {
-	ID      string
-	Seconds float64
-}
-
-func readBootClock() (c bootClock) {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	uptime, _ := os.ReadFile("/proc/uptime")
-	if _, err := fmt.Sscan(string(id)+string(uptime), &c.ID, &c.Seconds); err != nil {
-		return bootClock{}
-	}
-	return c
 }
 
 func (v *View) save() {
@@ -75,7 +59,7 @@ func (v *View) save() {
 
 func (v *View) snapshot() storedView {
 	f := storedView{
-		fileVersion, readBootClock(), timedHeight{}, Self{}, map[direct.Key]Caller{}, map[direct.ID]channelWithAge{},
+		fileVersion, bootclock.Now(), timedHeight{}, Self{}, map[direct.Key]Caller{}, map[direct.ID]channelWithAge{},
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -103,7 +87,7 @@ func (v *View) Load() bool {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	now, boot := time.Now(), readBootClock()
+	now, boot := time.Now(), bootclock.Now()
 	elapsed := time.Duration((boot.Seconds - f.Boot.Seconds) * float64(time.Second))
 	v.newestHeight = f.Newest
 	v.deviceID, v.self.records[f.Self.Device] = f.Self.Device, &record[Self]{Value: f.Self}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/portal/internal/bootclock"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 	"github.com/edgebft/edgebft/portal/internal/lastseen/ledgertest"
 )
@@ -93,7 +94,7 @@ func TestViewAcceptsPromisesForHalfThePeriod(t *testing.T) {
 }
 
 func TestViewAfterARestartWithoutAPortal(t *testing.T) {
-	if readBootClock().ID == "" {
+	if bootclock.Now().ID == "" {
 		t.Skip("needs the boot clock of Linux")
 	}
 	for name, c := range map[string]struct {

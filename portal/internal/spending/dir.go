@@ -8,12 +8,11 @@
 package spending
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -24,63 +23,51 @@ import (
 // Dir is a payer's directory.
 type Dir string
 
-const (
-	formatVersion = 1
-	// maxRecordBytes keeps a record within one memory page, so that a killed process writes all of it or nothing.
-	maxRecordBytes = 4096
-)
+func (d Dir) path(name string) string { return filepath.Join(string(d), name) }
 
 func (d Dir) open(name string, flags int) (*os.File, error) {
-	path := filepath.Join(string(d), name)
 	flags |= syscall.O_NONBLOCK // has no effect on a file, but saves os.OpenFile four system calls
-	f, err := os.OpenFile(path, flags|os.O_CREATE, 0o600)
+	f, err := os.OpenFile(d.path(name), flags|os.O_CREATE, 0o600)
 	if errors.Is(err, os.ErrNotExist) {
 		if err = os.MkdirAll(string(d), 0o700); err == nil {
-			return os.OpenFile(path, flags|os.O_CREATE, 0o600)
+			return os.OpenFile(d.path(name), flags|os.O_CREATE, 0o600)
 		}
 	}
 	return f, err
 }
 
-// Record is a locked file with a JSON object, which is overwritten in place and padded with spaces.
-type Record[T any] struct {
-	Version int `json:"version"`
-	Value   T   `json:"value"`
-
-	file    *os.File
-	content []byte
+// IsReadOnly creates the directory if it is missing, and reports whether writing to it is forbidden.
+func (d Dir) IsReadOnly() bool {
+	f, err := d.open(budgetName, os.O_RDWR)
+	if err == nil {
+		_ = f.Close()
+	}
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
 }
 
-// Lock waits for a record's lock and reads it. It skips decoding if the file has not changed since the last Save.
-func (r *Record[T]) Lock(ctx context.Context, d Dir, name string) (err error) {
-	if r.file, err = d.open(name, os.O_RDWR); err != nil {
-		return err
+// StateDir returns the directory for a public key whose own directory is read-only.
+func StateDir(key [32]byte) (Dir, error) {
+	state := os.Getenv("XDG_STATE_HOME")
+	if state == "" {
+		home, _ := os.UserHomeDir()
+		state = filepath.Join(home, ".local", "state")
 	}
-	if err := lockOrClose(ctx, r.file); err != nil {
-		return err
+	d := Dir(filepath.Join(state, "edgebft", fmt.Sprintf("%x.spending", key)))
+	if !filepath.IsAbs(state) || d.IsReadOnly() {
+		return "", fmt.Errorf("cannot write next to the key or to %s; set XDG_STATE_HOME to the absolute path of a "+
+			"writable directory", state)
 	}
-	var buffer [maxRecordBytes]byte
-	n, err := r.file.Read(buffer[:])
-	if (err == nil || errors.Is(err, io.EOF)) && (n == 0 || !bytes.Equal(buffer[:n], r.content)) {
-		err = r.decode(bytes.Clone(buffer[:n]), r.file.Name())
-	}
+	return d, nil
+}
+
+// LockAccount waits until no other program of the directory is making a deposit, which would use the same nonce.
+// Closing the result releases the lock.
+func (d Dir) LockAccount(ctx context.Context) (io.Closer, error) {
+	f, err := d.open("account.lock", os.O_RDWR)
 	if err != nil {
-		r.Unlock()
+		return nil, err
 	}
-	return err
-}
-
-func (r *Record[T]) decode(content []byte, path string) error {
-	*r = Record[T]{Version: formatVersion, file: r.file}
-	if len(bytes.Trim(content, "\x00")) > 0 { // a power cut can leave a new file empty or zeroed
-		if err := json.Unmarshal(content, r); r.Version != formatVersion {
-			return fmt.Errorf("%s has format version %d; upgrade this program", path, r.Version)
-		} else if err != nil {
-			return fmt.Errorf("%s is corrupt (%w); remove it", path, err)
-		}
-	}
-	r.content = content
-	return nil
+	return f, lockOrClose(ctx, f)
 }
 
 func lockOrClose(ctx context.Context, f *os.File) error {
@@ -105,27 +92,3 @@ func lockOrClose(ctx context.Context, f *os.File) error {
 		return context.Cause(ctx)
 	}
 }
-
-// Save writes the record. The write survives a process crash, but not necessarily a power cut.
-func (r *Record[T]) Save() error {
-	content, err := json.Marshal(r)
-	content = append(content, bytes.Repeat([]byte{' '}, max(0, len(r.content)-len(content)))...)
-	if len(content) > maxRecordBytes {
-		err = fmt.Errorf("%s would exceed %d bytes", r.file.Name(), maxRecordBytes)
-	}
-	if err == nil {
-		_, err = r.file.WriteAt(content, 0)
-	}
-	if r.content = content; err != nil {
-		clear(r.content) // the next Lock decodes the file
-	}
-	return err
-}
-
-// Sync is like Save, but also survives a power cut.
-func (r *Record[T]) Sync() error {
-	return errors.Join(r.Save(), r.file.Sync(), disk.SyncDir(filepath.Dir(r.file.Name())))
-}
-
-// Unlock releases the lock.
-func (r *Record[T]) Unlock() { _ = r.file.Close() }

@@ -4,11 +4,12 @@ package spending
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -36,8 +37,9 @@ type Payment struct {
 type Seller struct {
 	// Channel is the ID of the payment channel to the device, or zero if the payer has none.
 	Channel direct.ID `json:"channel"`
-	Chain   uint32    `json:"chain"`
-	Opened  int64     `json:"opened"` // Unix time
+	// Chain stays set after a channel has ended. While it is 0, the payer looks for a channel to adopt.
+	Chain  uint32 `json:"chain"`
+	Opened int64  `json:"opened"` // Unix time
 	// Opening is the encoded transaction that opens Channel. It is stored until the transaction's outcome is known.
 	Opening []byte `json:"opening,omitempty"`
 	Deposit uint64 `json:"deposit,string"`
@@ -52,6 +54,10 @@ type Seller struct {
 	// Pending is the payment for a call whose outcome is still unknown. The device may or may not have charged for the
 	// call.
 	Pending *Payment `json:"pending,omitempty"`
+	// Previous is the total of the channel that Channel has replaced.
+	Previous uint64 `json:"previous,string,omitempty"`
+	// Adopted reports that the payer found Channel in the ledger instead of opening it.
+	Adopted bool `json:"adopted,omitempty"`
 }
 
 // Suffixes of file names. The part before the suffix is a device's ID or a date.
@@ -71,7 +77,10 @@ func (d Dir) Append(p Payment) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(append([]byte{'\n'}, line...)) // the newline also ends a torn line
+	n, err := f.Write(append([]byte{'\n'}, line...)) // the newline also ends a torn line
+	if size, _ := f.Seek(0, io.SeekCurrent); err == nil && (size == int64(n) || size >= segmentBytes) {
+		err = d.prune(f)
+	}
 	return errors.Join(err, f.Close())
 }
 
@@ -93,7 +102,7 @@ func (d Dir) Payments(since time.Time, each func(Payment)) error {
 	}
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), logSuffix) && e.Name() >= dayOf(since) {
-			err = errors.Join(err, readLog(filepath.Join(string(d), e.Name()), once))
+			err = errors.Join(err, readLog(d.path(e.Name()), once))
 		}
 	}
 	for _, e := range entries {
@@ -101,8 +110,8 @@ func (d Dir) Payments(since time.Time, each func(Payment)) error {
 			continue
 		}
 		var r Record[Seller]
-		content, failure := os.ReadFile(filepath.Join(string(d), e.Name()))
-		if err = errors.Join(err, failure); json.Unmarshal(content, &r) == nil && r.Value.Pending != nil {
+		err = errors.Join(err, r.read(d.path(e.Name())))
+		if r.Value.Pending != nil {
 			r.Value.Pending.Unconfirmed = true
 			once(*r.Value.Pending)
 		}
@@ -112,13 +121,17 @@ func (d Dir) Payments(since time.Time, each func(Payment)) error {
 
 func readLog(path string, each func(Payment)) error {
 	f, err := os.Open(path)
+	if errors.Is(err, os.ErrNotExist) { // pruned meanwhile
+		return nil
+	}
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 	lines := bufio.NewScanner(f)
 	for lines.Buffer(nil, 64<<20); lines.Scan(); {
-		if p := (Payment{}); json.Unmarshal(lines.Bytes(), &p) == nil { // skips empty and torn lines
+		line := bytes.TrimRight(lines.Bytes(), "\x00")         // a power cut can leave zeros in place of later lines
+		if p := (Payment{}); json.Unmarshal(line, &p) == nil { // skips empty and torn lines
 			each(p)
 		}
 	}
