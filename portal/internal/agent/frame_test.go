@@ -4,6 +4,7 @@ package agent
 
 import (
 	"bytes"
+	"context"
 	"image"
 	"image/jpeg"
 	"os"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/portal/internal/frameimage"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -22,6 +24,15 @@ func testFrame(t *testing.T, lines uint16) []byte {
 	img, _, err := SimulatedCamera(lines)(t.Context())
 	require.NoError(t, err)
 	return img
+}
+
+// inspectFrame decodes and classifies a frame, as a verifier does.
+func inspectFrame(f *feed.Frame, minLines, maxDelay uint16) Findings {
+	p := &pendingProbe{probeResult{frame: f}, make(chan struct{})}
+	if f != nil {
+		newFrameInspector().inspect(context.Background(), new(frameimage.Decoder), p)
+	}
+	return classifyFrame(f, p.image, minLines, maxDelay)
 }
 
 func TestInspectFrame(t *testing.T) {

@@ -14,8 +14,12 @@ import (
 
 	"github.com/edgebft/edgebft/internal/system/warn"
 	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/portal/internal/frameimage"
 	"github.com/edgebft/edgebft/workloads/market"
 )
+
+// defaultFrameIntervalMS is the time between frames if a service names no interval.
+const defaultFrameIntervalMS = 2000
 
 const newImageRemedy = "start the camera, and make each image differ from the previous one"
 
@@ -45,7 +49,7 @@ func (p *Provider) CheckCamera(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	lines, err := frameResolution(img)
+	lines, err := new(frameimage.Decoder).Resolution(ctx, img)
 	if err == nil && lines < p.Resolution {
 		err = fmt.Errorf("the camera delivers %dp, not %dp; lower --resolution", lines, p.Resolution)
 	}

@@ -287,6 +287,7 @@ func (w *serviceWorld) stepVerifier(v *verifier) {
 		o.ObservedMS = o.Probes * w.stepMS
 	}
 	require.NoError(w, v.step(w.Context()))
+	v.finishProbes()
 }
 
 // liveServices returns the services that have not ended.

@@ -10,7 +10,10 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/portal/internal/frameimage"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -86,7 +89,8 @@ func (w *serviceWatcher) poll(ctx context.Context) (ended bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	receive, wanted := w.receiveFrames, s.Resolution != 0 && w.OnFrame != nil
+	receive := func(ctx context.Context, camera market.ID) { w.receiveFrames(ctx, camera, s.frameIntervalMS()) }
+	wanted := s.Resolution != 0 && w.OnFrame != nil
 	if s.hiresSensor() {
 		receive, wanted = w.receiveSensorReadings, w.OnReading != nil || w.OnAccess != nil || w.csv != nil
 		if s.Active != 0 && s.Epoch < s.Epochs {
@@ -124,11 +128,26 @@ func (w *serviceWatcher) enqueue(ctx context.Context, call func() error) {
 	}
 }
 
-func (w *serviceWatcher) receiveFrames(ctx context.Context, camera market.ID) {
+// A client accepts up to framesPerInterval frames per interval, and a burst of maxFrameBurst after a stall. A provider
+// sends at most two per interval. Without this limit, a flood of frames could fill the client's disk.
+const framesPerInterval, maxFrameBurst = 4, 32
+
+func (w *serviceWatcher) receiveFrames(ctx context.Context, camera market.ID, intervalMS uint64) {
 	x := &frameStream{camera: camera, service: w.Service, elapsedMS: newStopwatch()}
-	x.onFrame = func(f feed.Frame) {
+	x.onFrame = w.frameHandler(ctx, camera, intervalMS)
+	x.follow(ctx, w.party)
+}
+
+// frameHandler returns a function that checks a camera's frames and passes them to OnFrame.
+func (w *serviceWatcher) frameHandler(ctx context.Context, camera market.ID, intervalMS uint64) func(feed.Frame) {
+	var decoder frameimage.Decoder
+	limiter := rate.NewLimiter(rate.Limit(framesPerInterval*1000/float64(intervalMS)), maxFrameBurst)
+	return func(f feed.Frame) {
+		if !limiter.Allow() {
+			return
+		}
 		arrived, delay := time.Now(), time.Duration(span{f.Captured, f.Arrived}.length())*time.Millisecond
-		lines, err := frameResolution(f.Image)
+		lines, err := decoder.Resolution(ctx, f.Image)
 		if err != nil {
 			w.log.Warn("skipping a frame", "error", err)
 			return
@@ -138,7 +157,6 @@ func (w *serviceWatcher) receiveFrames(ctx context.Context, camera market.ID) {
 			return w.OnFrame(ServiceFrame{f.Image, f.Format(), camera, arrived, lines, delay})
 		})
 	}
-	x.follow(ctx, w.party)
 }
 
 func (w *serviceWatcher) receiveSensorReadings(ctx context.Context, sensor market.ID) {

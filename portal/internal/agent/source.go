@@ -43,7 +43,7 @@ func (s *source) open(ctx context.Context) (<-chan float64, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := mqttOptions(broker)
+	o := mqttOptions(broker).SetMaxIncomingPacketSize(0) // the user chose this broker and its messages
 	o.SetConnectRetry(true).SetConnectRetryInterval(time.Second)
 	if u := broker.User; u != nil {
 		password, _ := u.Password()

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/edgebft/edgebft/portal/internal/frameimage"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -80,7 +81,9 @@ type verifier struct {
 	processHeartbeat *heartbeat
 	brokerWatches    map[brokerInfo]*brokerWatch
 
-	// spawn runs a subscription or a heartbeat in a goroutine that belongs to the wait group verifier.tasks.
+	decoder frameimage.Decoder
+
+	// spawn runs a subscription, an inspector or a heartbeat in a goroutine that belongs to the wait group verifier.tasks.
 	spawn func(context.Context, func(context.Context)) context.CancelFunc
 	tasks sync.WaitGroup
 }
@@ -189,7 +192,9 @@ func (w *verifier) chooseMechanisms(ctx context.Context) error {
 // step probes each service once, and sends reports for the epochs that have ended.
 func (w *verifier) step(ctx context.Context) error {
 	list, err := w.discoverServices(ctx)
-	if w.idle = len(list) == 0; err == nil {
+	w.recordDecodedProbes()
+	w.idle = len(list) == 0
+	if err == nil {
 		list, err = w.chooseServices(ctx, list)
 	}
 	if err == nil {

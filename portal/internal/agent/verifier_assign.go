@@ -267,9 +267,13 @@ func (w *verifier) trackCameras(ctx context.Context, list []service) error {
 		}
 		a.provider, a.selectionEpoch, a.selectedAt = s.Active, s.LastSwitch, w.elapsedMS()
 		if a.unsubscribe(); s.Active != 0 && s.Resolution != 0 {
-			a.stream = &frameStream{camera: market.ID(camera), service: market.ID(s.Service), elapsedMS: w.elapsedMS}
-			x := a.stream
-			x.stop = w.spawn(ctx, func(ctx context.Context) { x.follow(ctx, w.party) })
+			x := &frameStream{camera: market.ID(camera), service: market.ID(s.Service), elapsedMS: w.elapsedMS}
+			inspector := newFrameInspector()
+			a.stream, a.inspector = x, inspector
+			x.stop = w.spawn(ctx, func(ctx context.Context) {
+				w.spawn(ctx, func(ctx context.Context) { inspector.run(ctx, &w.decoder) })
+				x.follow(ctx, w.party)
+			})
 		}
 	}
 	w.trackBrokers(ctx)
@@ -279,7 +283,7 @@ func (w *verifier) trackCameras(ctx context.Context, list []service) error {
 func (a *assignment) unsubscribe() {
 	if a.stream != nil {
 		a.stream.stop()
-		a.stream = nil
+		a.stream, a.inspector = nil, nil
 	}
 }
 

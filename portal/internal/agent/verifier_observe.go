@@ -4,9 +4,11 @@ package agent
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/portal/internal/frameimage"
 )
 
 const (
@@ -23,7 +25,9 @@ const (
 
 // assignment is a verifier's state for one service. Its times are values of the clock verifier.elapsedMS.
 type assignment struct {
-	stream *frameStream // nil until a camera is known
+	// stream and inspector are nil until a camera is known.
+	stream    *frameStream
+	inspector *frameInspector
 	// provider is the active provider, and selectedAt is when this verifier saw it become active. selectionEpoch is the
 	// epoch in which it became active. If only selectionEpoch changes, the same provider was selected again.
 	provider, selectedAt uint64
@@ -148,16 +152,26 @@ func (w *verifier) observe(s *service, ledgerTime uint64) {
 	if !flooded && (p.frame == nil || isLate(p.frame, s.DelayMS)) {
 		why = w.excuseFor(s, &x, p)
 	}
-	if why != noExcuse && p.frame != nil && inspectFrame(p.frame, s.Resolution, 0).Good == 0 {
-		why = noExcuse // a stall cannot explain an invalid or undersized image
+	if why != noExcuse && p.frame != nil {
+		if h, err := frameimage.ReadHeader(p.frame.Image); err != nil || h.Lines < s.Resolution {
+			why = noExcuse // a stall cannot explain an invalid or undersized image
+		}
 	}
 	if why == provenStall {
 		return
 	}
 	if o := w.currentObservation(s, a, ledgerTime-min(ledgerTime, now-a.selectedAt)); !o.Sealed {
-		o.ObservedMS += min(now-a.lastValidProbeAt, maxObservedMSPerProbe)
-		o.addProbe(s, p.frame, why == doubtfulStall)
-		o.Blind = o.Blind || why == doubtfulStall && x.isBlockedLocally()
+		r := probeResult{
+			terms: *s, frame: p.frame, doubtful: why == doubtfulStall, draw: rand.Float64(),
+			observedMS: min(now-a.lastValidProbeAt, maxObservedMSPerProbe),
+		}
+		o.lastProbeEmpty = p.frame == nil
+		o.Blind = o.Blind || r.doubtful && x.isBlockedLocally()
+		if p.frame == nil || !o.keeps(&r) {
+			o.addProbe(&r)
+		} else if !a.inspector.submit(r) {
+			return
+		}
 	}
 	a.lastValidProbeAt = now
 }
@@ -165,18 +179,24 @@ func (w *verifier) observe(s *service, ledgerTime uint64) {
 // currentObservation returns the observation for the running epoch, and creates it if necessary. The last parameter is
 // the ledger time at which the verifier saw the provider become active.
 func (w *verifier) currentObservation(s *service, a *assignment, selected uint64) *observation {
-	i := slices.IndexFunc(w.observations.list, func(o observation) bool {
-		return o.Service == s.Service && o.Epoch == s.Epoch && o.Provider == s.Active
-	})
-	if i < 0 {
+	if w.findObservation(s.Service, s.Epoch, s.Active) == nil {
 		turn := span{s.epochStart(s.Epoch), s.epochStart(s.Epoch + 1)}
 		if s.LastSwitch == s.Epoch && s.Epoch > 0 {
 			turn[0] = max(turn[0], selected)
 		}
-		i = len(w.observations.list)
 		w.observations.list = append(w.observations.list, observation{
 			Device: id(a.stream.camera), Service: s.Service, Epoch: s.Epoch, Provider: s.Active, TurnMS: turn.length(),
 		})
 	}
-	return &w.observations.list[i]
+	return w.findObservation(s.Service, s.Epoch, s.Active)
+}
+
+// findObservation returns an observation, or nil.
+func (w *verifier) findObservation(service id, epoch uint32, provider uint64) *observation {
+	for i := range w.observations.list {
+		if o := &w.observations.list[i]; o.Service == service && o.Epoch == epoch && o.Provider == provider {
+			return o
+		}
+	}
+	return nil
 }

@@ -29,8 +29,9 @@ func newProbeRig(ownBroker bool) *probeRig {
 	elapsed := func() uint64 { return r.nowMS }
 	r.broker, r.stream.listening = newHeartbeat(elapsed), true
 	r.verifier = &verifier{
-		party: new(party), observations: new(persistentList[observation]), assignments: map[id]*assignment{{}: {stream: &r.stream}},
-		elapsedMS: elapsed, processHeartbeat: newHeartbeat(elapsed),
+		party: new(party), observations: new(persistentList[observation]),
+		assignments: map[id]*assignment{{}: {provider: 3, stream: &r.stream, inspector: newFrameInspector()}},
+		elapsedMS:   elapsed, processHeartbeat: newHeartbeat(elapsed),
 		brokerWatches: map[brokerInfo]*brokerWatch{{}: {heartbeat: r.broker}},
 	}
 	if ownBroker {
@@ -84,6 +85,7 @@ func TestStallsVoidOnlyWhatTheyExplain(t *testing.T) {
 		r.stream.assembler.Latest, r.stream.lastFrameAt, r.stream.messageCount = c.frame, c.frame.Arrived, c.messages
 		r.stream.cameraRecordChanged = c.moved
 		r.observe(&r.terms, r.nowMS)
+		r.finishProbes()
 		require.Equal(t, c.want, append(r.observations.list, observation{})[0].findings(), name)
 	}
 }

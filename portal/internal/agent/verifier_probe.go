@@ -3,9 +3,7 @@
 package agent
 
 import (
-	"crypto/sha256"
 	"math"
-	"math/rand/v2"
 
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -62,15 +60,14 @@ func isLate(f *feed.Frame, maxDelay uint16) bool {
 	return maxDelay != 0 && frameDelayMS(f) > uint64(maxDelay)
 }
 
-// inspectFrame checks a frame, which is nil if none arrived in time. A maxDelay of 0 accepts any delay.
-func inspectFrame(f *feed.Frame, minLines, maxDelay uint16) Findings {
-	if f == nil {
+// classifyFrame checks a frame, which is nil if none arrived in time. A maxDelay of 0 accepts any delay.
+func classifyFrame(f *feed.Frame, img imageFacts, minLines, maxDelay uint16) Findings {
+	switch {
+	case f == nil:
 		return Findings{Missing: 1}
-	}
-	switch lines, err := frameResolution(f.Image); {
-	case err != nil:
+	case !img.valid:
 		return Findings{Missing: 1, Invalid: 1}
-	case lines < minLines:
+	case img.lines < minLines:
 		return Findings{LowResolution: 1}
 	case isLate(f, maxDelay):
 		return Findings{Late: 1}
@@ -102,30 +99,52 @@ type observation struct {
 	committed      bool
 }
 
-// addProbe records the result of checking a frame. With the sampling mechanism, it keeps a uniform random sample of the
-// probes (reservoir sampling), which the provider cannot predict. Only the sampled frames are then decoded.
-func (o *observation) addProbe(s *service, f *feed.Frame, doubtful bool) {
-	inspect := func() Findings {
-		x := inspectFrame(f, s.Resolution, s.DelayMS)
-		if doubtful {
-			x.Doubtful = 1
-		}
-		return x
+// probeResult is a probe that counts towards an observation.
+type probeResult struct {
+	terms      service     // at the time of the probe
+	frame      *feed.Frame // nil if none arrived in time
+	image      imageFacts
+	doubtful   bool
+	observedMS uint64
+	draw       float64 // a random number in [0, 1) that selects the probe's slot in the sample
+}
+
+// sampleSlot returns the index of the next probe in a uniform random sample of the probes (reservoir sampling), which
+// the provider cannot predict. The index may be beyond the sample.
+func (o *observation) sampleSlot(r *probeResult) uint64 {
+	if len(o.Sample) < int(r.terms.SampleK) {
+		return uint64(len(o.Sample))
 	}
+	return uint64(r.draw * float64(o.Probes+1))
+}
+
+// keeps reports whether the observation would keep a probe's findings. Only the frames of such probes are decoded.
+func (o *observation) keeps(r *probeResult) bool {
+	return r.terms.mechanism() != market.Sampling || o.sampleSlot(r) < uint64(r.terms.SampleK)
+}
+
+// addProbe records a probe.
+func (o *observation) addProbe(r *probeResult) {
+	kept, slot := o.keeps(r), o.sampleSlot(r)
 	o.Probes++
-	o.lastProbeEmpty = f == nil
-	switch i := rand.Uint64N(o.Probes); {
-	case s.mechanism() != market.Sampling:
-		o.Total.add(inspect())
-	case len(o.Sample) < int(s.SampleK):
-		o.Sample = append(o.Sample, inspect())
-	case i < uint64(len(o.Sample)):
-		o.Sample[i] = inspect()
-	default:
+	o.ObservedMS += r.observedMS
+	if !kept {
 		return
 	}
-	if f != nil {
-		o.Evidence = hash(hashPair(market.Hash(o.Evidence), sha256.Sum256(f.Image)))
+	x := classifyFrame(r.frame, r.image, r.terms.Resolution, r.terms.DelayMS)
+	if r.doubtful && x.Invalid == 0 {
+		x.Doubtful = 1
+	}
+	switch {
+	case r.terms.mechanism() != market.Sampling:
+		o.Total.add(x)
+	case slot == uint64(len(o.Sample)):
+		o.Sample = append(o.Sample, x)
+	default:
+		o.Sample[slot] = x
+	}
+	if r.frame != nil {
+		o.Evidence = hash(hashPair(market.Hash(o.Evidence), market.Hash(r.image.digest)))
 	}
 }
 

@@ -140,6 +140,17 @@ func (s *cameraFixture) deliver(w *verifier, f feed.Frame) {
 		}
 	}
 	require.NoError(s, w.step(s.Context()))
+	w.finishProbes()
+}
+
+// finishProbes decodes and records the probed frames of a scripted verifier, which runs no inspectors.
+func (w *verifier) finishProbes() {
+	for _, a := range w.assignments {
+		for a.stream != nil && len(a.inspector.queue) > 0 {
+			a.inspector.inspect(context.Background(), &w.decoder, <-a.inspector.queue)
+		}
+	}
+	w.recordDecodedProbes()
 }
 
 func (s *cameraFixture) tick(now uint64) {

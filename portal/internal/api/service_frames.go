@@ -10,6 +10,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/portal/internal/frameimage"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -116,12 +117,12 @@ func (s *server) latestFrame(_ context.Context, in *frameRequest) (*frameRespons
 		return nil, c.notFoundProblem(noProviderDetail)
 	}
 	f, ok := s.options.Live.Frame(c.Device, market.ID(in.Service))
-	switch {
-	case !ok:
+	if !ok {
 		return nil, c.notFoundProblem(`no frame has arrived at this portal yet; for a camera at another portal, ` +
 			`use that portal or "edgebft portal service watch"`)
-	case f.Format() == "":
-		return nil, c.notFoundProblem("the provider's latest frame is not a JPEG or PNG image")
+	}
+	if _, err := frameimage.ReadHeader(f.Image); err != nil { // the client's browser would decode any image
+		return nil, c.notFoundProblem("the provider sent an invalid image: it must be a JPEG or PNG within the limits")
 	}
 	return &frameResponse{
 		ContentType: "image/" + f.Format(), Cache: "no-store", Captured: formatDecimal(f.Captured), Arrived: formatDecimal(f.Arrived),

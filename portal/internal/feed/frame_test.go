@@ -29,3 +29,20 @@ func TestFrameAssembler(t *testing.T) {
 		require.Equal(t, c.want, a.Latest, name)
 	}
 }
+
+func FuzzAssembler(f *testing.F) {
+	f.Add(FrameParts([]byte("image"), 7)[0], []byte("\x00\x00\x00\x00\x00\x00\x00\x07\x01\x02x"), uint8(2))
+	f.Fuzz(func(t *testing.T, first, next []byte, repeats uint8) {
+		var a Assembler
+		a.Add(first, 0)
+		next = slices.Clone(next)
+		for range repeats {
+			a.Add(next, 1)
+			require.LessOrEqual(t, len(a.partialFrame.Image), int(a.nextPartIndex)*framePartSize)
+			require.LessOrEqual(t, int(a.nextPartIndex), maxFrameParts)
+			if len(next) > frameHeaderSize {
+				next[8]++ // the index
+			}
+		}
+	})
+}
