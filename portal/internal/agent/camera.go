@@ -24,10 +24,17 @@ func SimulatedCamera(lines uint16) Camera {
 	}
 }
 
+// freeRunningKey is the context key of a *bool. A Camera sets it if the camera produces frames whether or not they are
+// requested. Watching such a camera costs almost nothing, so a provider measures it continuously.
+type freeRunningKey struct{}
+
 // FileCamera reads a file that another program replaces atomically with each frame. The capture time is the file's
 // modification time. An image that equals the previous image is skipped, because verifiers ignore it.
 func FileCamera(path string) Camera {
 	return func(ctx context.Context) ([]byte, time.Time, error) {
+		if freeRunning, ok := ctx.Value(freeRunningKey{}).(*bool); ok {
+			*freeRunning = true
+		}
 		old, err := os.Stat(path)
 		if err != nil {
 			return nil, time.Time{}, err

@@ -4,10 +4,13 @@ package agent
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	paho "github.com/eclipse/paho.mqtt.golang"
@@ -18,7 +21,8 @@ import (
 )
 
 // Provider makes offers for services. When the ledger selects its offer, it delivers a device's readings or frames.
-// Each offer locks a stake, part of which is slashed for a failed epoch.
+// Each offer locks a stake, part of which is slashed for a failed epoch. Provider measures Camera and From before it
+// makes an offer, and gives notice if they no longer meet a service's terms.
 //
 // Provider serves the services that the device's owner posts. If its account owns the device, it also serves:
 //   - Services that request any camera in the device's district, if the device is a camera.
@@ -89,10 +93,18 @@ type provider struct {
 	awaitsStakeUnlock bool
 	// otherCameraServices holds the services in which the account offers another camera.
 	otherCameraServices map[market.ID]bool
-	// sensorArrivals records when the readings of the account's own sensor arrived. payHistory records which epochs were
-	// paid. The provider uses both to decide whether to offer the sensor for a service.
-	sensorArrivals arrivalTimes
-	payHistory     epochPayHistory
+	// sensorArrivals measures the account's own sensor, and sourceArrivals measures Camera or From. measured receives a
+	// value when either has its first samples.
+	sensorArrivals, sourceArrivals arrivalLog
+	measured                       chan struct{}
+	// leftAsUnfit holds the services for which leaveIfUnfit has sent a notice, until the offer has ended.
+	leftAsUnfit map[id]bool
+	payHistory  epochPayHistory
+	// ownFailures is nil until the first call of recordOwnFailures. dialledBroker is set whenever the provider tries to
+	// connect to its broker, which implies that it cannot publish.
+	ownFailures          map[id]ownFailure
+	ownFailuresCheckedAt uint64
+	dialledBroker        atomic.Bool
 
 	mu sync.Mutex
 	// providedServices holds the services in which this account is the active provider.
@@ -100,11 +112,19 @@ type provider struct {
 }
 
 func newProvider(p *Provider, party *party) *provider {
-	return &provider{
+	w := &provider{
 		Provider: p, party: party, firstOfferMade: make(chan struct{}), offerSentOrEnded: make(map[id]bool),
-		offerRetries:     make(map[id]offerRetry),
-		auditorByService: make(map[id]uint64), sensorArrivals: arrivalTimes{elapsedMS: newStopwatch()},
+		offerRetries: make(map[id]offerRetry), auditorByService: make(map[id]uint64), leftAsUnfit: make(map[id]bool),
+		measured: make(chan struct{}, 2), payHistory: epochPayHistory{services: make(map[id]servedTime)},
 	}
+	elapsedMS := newStopwatch()
+	for _, a := range []*arrivalLog{&w.sensorArrivals, &w.sourceArrivals} {
+		a.elapsedMS, a.onMeasured = elapsedMS, func() { w.measured <- struct{}{} }
+		if p.Resolution == 0 { // readings often come in bursts
+			a.minObservedMS = uint64(offerRefreshInterval.Milliseconds())
+		}
+	}
+	return w
 }
 
 // providedService is the state of a service while this account is its active provider.
@@ -146,9 +166,15 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 		defer func() { err = errors.Join(err, w.csv.close()) }()
 	}
 	both, ctx := errgroup.WithContext(ctx)
-	readings, err := (&source{topicURL: p.From, readingInterval: p.Pause, seed: p.Key, log: p.Logger}).open(ctx)
+	readings, err := (&source{
+		topicURL: p.From, readingInterval: p.Pause, seed: p.Key, onMessage: w.sourceArrivals.addReading, log: p.Logger,
+	}).open(ctx)
 	if err != nil {
 		return err
+	}
+	if p.From != "" {
+		w.log.Info(fmt.Sprintf("measuring the source; offers for an interval begin after %v and %d readings",
+			offerRefreshInterval, minArrivals))
 	}
 	if w.offersOwnDevice {
 		both.Go(func() error { return w.measureSensor(ctx) })
@@ -192,6 +218,10 @@ func (w *provider) withBroker(ctx context.Context, publish func(context.Context,
 	w.followBroker(ctx, w.device, nil, func(ctx context.Context, at brokerInfo) {
 		c := w.login(ctx, w.device, at, reconnectQuickly, func(o *paho.ClientOptions) {
 			o.SetWriteTimeout(publishTimeout)
+			o.SetConnectionAttemptHandler(func(_ *url.URL, config *tls.Config) *tls.Config {
+				w.dialledBroker.Store(true)
+				return config
+			})
 		})
 		if c == nil {
 			return
@@ -266,6 +296,10 @@ func (w *provider) followServices(ctx context.Context) error {
 			}
 		case <-refreshTicker.C:
 			refreshTicker.Reset(offerRefreshInterval)
+			if _, err := w.refreshOffers(ctx); err != nil {
+				return ignoreCancellation(ctx, err)
+			}
+		case <-w.measured:
 			if _, err := w.refreshOffers(ctx); err != nil {
 				return ignoreCancellation(ctx, err)
 			}

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	paho "github.com/eclipse/paho.mqtt.golang"
@@ -56,31 +58,75 @@ func (p *Provider) CheckCamera(ctx context.Context) error {
 	return err
 }
 
-// provideFrames publishes frames for the services whose active provider is this account.
+// provideFrames measures the camera, and publishes frames for the services whose active provider is this account.
 func (w *provider) provideFrames(ctx context.Context) error {
-	select {
-	case <-w.firstOfferMade:
-	case <-ctx.Done():
-		return nil
+	var connection atomic.Pointer[paho.Client]
+	var connecting sync.WaitGroup
+	defer connecting.Wait()
+	connecting.Go(func() {
+		select {
+		case <-w.firstOfferMade:
+		case <-ctx.Done():
+			return
+		}
+		w.withBroker(ctx, func(ctx context.Context, c paho.Client) {
+			connection.Store(&c)
+			<-ctx.Done()
+			connection.Store(nil)
+		})
+	})
+	return w.sendFrames(ctx, func(topic string, part []byte) {
+		if c := connection.Load(); c != nil {
+			(*c).Publish(topic, 0, false, part)
+		}
+	})
+}
+
+// capturesPerSample is the number of consecutive captures that measure a camera. The first capture may begin just
+// before a frame, so only the second capture shows the camera's period.
+const capturesPerSample = 2
+
+// captureSchedule decides when a camera is measured although no service needs a frame. Capturing may be expensive, so a
+// camera that is not free-running is only sampled once per offerRefreshInterval.
+type captureSchedule struct {
+	freeRunning  bool
+	capturesLeft int
+	sampledAt    time.Time
+}
+
+func (c *captureSchedule) needsCapture() bool {
+	if time.Since(c.sampledAt) >= offerRefreshInterval {
+		c.capturesLeft, c.sampledAt = max(c.capturesLeft, capturesPerSample), time.Now()
 	}
-	w.withBroker(ctx, w.publishFrames)
-	return nil
+	return c.freeRunning || c.capturesLeft > 0
 }
 
-func (w *provider) publishFrames(ctx context.Context, c paho.Client) {
-	_ = w.sendFrames(ctx, func(topic string, part []byte) { c.Publish(topic, 0, false, part) })
+// recordFrame adds a captured frame to the camera's measurements.
+func (w *provider) recordFrame(img []byte, captured uint64) {
+	h, _ := frameimage.ReadHeader(img) // an invalid image has 0 lines
+	w.sourceArrivals.add(arrival{lines: h.Lines, ageMS: span{captured, w.ledgerTimeNow()}.length()})
 }
 
-// sendFrames publishes each new frame for all services that are due for a frame, until ctx ends.
+// sendFrames measures the camera, and publishes each new frame for all services that are due for a frame, until ctx
+// ends.
 func (w *provider) sendFrames(ctx context.Context, publish func(topic string, part []byte)) error {
 	sent, failing := make(map[market.ID]time.Time), false
+	schedule := captureSchedule{capturesLeft: minArrivals}
+	ctx = context.WithValue(ctx, freeRunningKey{}, &schedule.freeRunning)
 	return repeatEvery(ctx, 100*time.Millisecond, func() error {
-		if len(w.servicesNeedingFrame(sent, time.Now())) == 0 {
+		measuring := w.Camera != nil && schedule.needsCapture()
+		idle := !measuring && len(w.servicesNeedingFrame(sent, time.Now())) == 0
+		w.sourceArrivals.setPaused(idle)
+		if idle {
 			return nil
 		}
-		// Warn if the capture takes a whole interval. Half an interval has already passed since the last frame, and
-		// verifiers allow a gap of 1.5 intervals.
-		overdue := time.AfterFunc(w.shortestInterval(), func() {
+		// Verifiers allow a gap of 1.5 intervals. Unless the camera is measured, half an interval has already passed since
+		// the last frame.
+		limit := w.shortestInterval()
+		if measuring {
+			limit += limit / 2
+		}
+		overdue := time.AfterFunc(limit, func() {
 			w.log.Warn("no new frame within the service's interval, which counts as downtime; " + newImageRemedy)
 		})
 		img, captured, err := w.capture(ctx)
@@ -88,9 +134,12 @@ func (w *provider) sendFrames(ctx context.Context, publish func(topic string, pa
 		if err != nil && !failing && ctx.Err() == nil {
 			w.log.Warn("cannot capture a frame, which counts as downtime; retrying", "error", err)
 		}
-		if failing = err != nil; failing {
+		failing = err != nil
+		if failing {
 			return nil
 		}
+		w.recordFrame(img, captured)
+		schedule.capturesLeft--
 		for _, id := range w.servicesNeedingFrame(sent, time.Now()) { // more services may have become due during the capture
 			sent[id] = time.Now()
 			for _, part := range feed.FrameParts(img, captured) {

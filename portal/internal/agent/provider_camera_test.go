@@ -44,7 +44,8 @@ func TestCheckCameraRejectsARepeatedImage(t *testing.T) {
 func TestProviderSendsEachFrameToAllDueServicesAndReportsAStoppedCamera(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logged, frames, published := make(lineQueue, 10), make(chan []byte), make(chan string, 10)
-		w := &provider{Provider: new(Provider), party: new(party), providedServices: map[market.ID]*providedService{{1}: {}}}
+		w := newProvider(new(Provider), new(party))
+		w.providedServices = map[market.ID]*providedService{{1}: {}}
 		w.log = slog.New(slog.NewTextHandler(logged, nil))
 		w.Camera = func(ctx context.Context) ([]byte, time.Time, error) {
 			select {

@@ -32,9 +32,15 @@ func (w *provider) refreshOffers(ctx context.Context) (applied uint64, err error
 			w.otherCameraServices[market.ID(service)] = o.Device != id{} && o.Device != id(w.device)
 		}
 		list = slices.DeleteFunc(list, func(s service) bool { return w.otherCameraServices[market.ID(s.Service)] })
+		w.recordOwnFailures(list, offers)
 		w.updateProvidedServices(list, offers)
 		slices.SortStableFunc(list, func(a, b service) int { return cmp.Compare(a.offerNeededAt(), b.offerNeededAt()) })
 		sent, w.awaitsStakeUnlock, w.payHistory.isCurrent = false, false, false
+		for i := 0; i < len(list) && !sent; i++ {
+			if sent, err = w.leaveIfUnfit(ctx, &list[i], offers); err != nil {
+				return 0, err
+			}
+		}
 		for i := 0; i < len(list) && !sent && !w.awaitsStakeUnlock; i++ {
 			if sent, err = w.makeOffer(ctx, &list[i], list, offers); err != nil {
 				return 0, err
@@ -59,6 +65,9 @@ func (w *provider) updateProvidedServices(list []service, offers map[id]offer) {
 		if s.Active != w.account.Number {
 			continue
 		}
+		if s.countsUnpaidTime() && w.Auditor == 0 {
+			w.payHistory.track(s)
+		}
 		if mine[key] = w.providedServices[key]; mine[key] == nil {
 			mine[key] = &providedService{service: *s}
 			w.log.With(s.auditAttrs()...).Info("this account is now the active provider",
@@ -78,6 +87,7 @@ func (w *provider) updateProvidedServices(list []service, offers map[id]offer) {
 	w.providedServices = mine
 	maps.DeleteFunc(w.offerSentOrEnded, func(key id, _ bool) bool { return !current[key] })
 	maps.DeleteFunc(w.auditorByService, func(key id, _ uint64) bool { return offers[key].Lost == 0 })
+	maps.DeleteFunc(w.leftAsUnfit, func(key id, _ bool) bool { return !current[key] })
 	maps.DeleteFunc(w.offerRetries, func(key id, _ offerRetry) bool { return !current[key] })
 }
 
@@ -109,6 +119,9 @@ func (w *provider) wantsOffer(s *service, o *offer) bool {
 		if o.Notice || price == w.priceFor(s) {
 			w.offerSentOrEnded[s.Service] = true
 		}
+	case w.leftAsUnfit[s.Service]:
+		delete(w.leftAsUnfit, s.Service)
+		w.offerSentOrEnded[s.Service], r.announced = false, true
 	case r.dueEpoch == 0 && o.Unpaid != 0 && !o.Notice && !replaced:
 		r.delayEpochs, r.announced = max(2*r.delayEpochs, initialRetryDelayEpochs), true
 		r.dueEpoch, w.offerSentOrEnded[s.Service] = uint64(s.Epoch)+r.delayEpochs, true
@@ -139,8 +152,8 @@ func (w *provider) loggerWithTerms(s *service) *slog.Logger {
 
 // makeOffer makes an offer for a service or changes its price, and reports whether it sent a transaction.
 func (w *provider) makeOffer(ctx context.Context, s *service, list []service, offers map[id]offer) (sent bool, err error) {
-	o := offers[s.Service]
-	if !w.wantsOffer(s, &o) || s.hiresSensor() && !w.sensorArrivals.hasEnoughSamples() {
+	o, source := offers[s.Service], w.arrivalsFor(s)
+	if !w.wantsOffer(s, &o) || source != nil && !source.hasEnoughSamples() {
 		return false, nil
 	}
 	p := &market.ProviderOffer{
@@ -154,11 +167,11 @@ func (w *provider) makeOffer(ctx context.Context, s *service, list []service, of
 	more, reason := p.Stake-o.Stake, ""
 	// Check the risk only for a new offer or a higher stake. A change of price alone adds no risk.
 	if more > 0 || o.State == "" || o.State == "leaving" {
-		if reason = w.declineReason(s); reason == "" {
-			reason, err = w.auditorDeclineReason(ctx, s, offers)
+		if reason = w.declineReason(s); reason == "" && source != nil {
+			reason = source.declineReason(s)
 		}
-		if reason == "" && err == nil && s.hiresSensor() {
-			reason, err = w.sensorDeclineReason(ctx, s)
+		if reason == "" {
+			reason, err = w.auditorDeclineReason(ctx, s, offers)
 		}
 		if reason == "" && err == nil {
 			self, err = w.readAccount(ctx, w.account.Number)

@@ -168,12 +168,13 @@ func TestServiceProgramsHoldAgainstOpponents(t *testing.T) {
 	}
 }
 
-// The same programs and opponents must find the attacks that rules version 6 allows.
+// The same programs and opponents must find the attacks that rules version 6 allows. Epochs of over a day
+// are not among them, because the provider declines those under all rules.
 func TestSearchFindsServiceFaultsOfVersion6(t *testing.T) {
 	testenv.Long(t)
 	missing := []string{
 		"a client locked honest stake for free", "decoys kept a client from being served",
-		"the provider could be bound for over a day", "a minority withheld the provider's pay",
+		"a minority withheld the provider's pay",
 		"a minority slashed the provider", "the provider kept working unpaid",
 		"an honest offer waited too long", "a provider held a service for free", "a verifier lost stake",
 	}

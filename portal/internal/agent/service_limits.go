@@ -114,7 +114,11 @@ func (p *Provider) declineReason(s *service) string {
 	case s.UptimeBps > uptime && s.mechanism() != market.Sampling:
 		return fmt.Sprintf("the required uptime of %s exceeds --max-uptime %s", formatPercent(s.UptimeBps), formatPercent(uptime))
 	}
-	return cmp.Or(s.delayDeclineReason(p.MinDelay), s.unverifiableReason())
+	reason := cmp.Or(s.delayDeclineReason(p.MinDelay), s.unverifiableReason())
+	if reason == "" && s.hiresSensor() {
+		return s.unauditableReason()
+	}
+	return reason
 }
 
 // stakeLimitDeclineReason returns why the account cannot lock more stake, or "". The stake of an ended offer, including
@@ -144,33 +148,6 @@ func (o *offer) stakeLostOrAtRisk() uint64 {
 		return o.Lost
 	}
 	return o.Stake + o.Lost
-}
-
-// auditorDeclineReason returns a reason to distrust the auditor of a stranger's service, or "". The provider distrusts
-// an auditor that has recently slashed more than a fifth of the provider's total stake limit. Without this check, one
-// hostile auditor could use up the limit and leave no stake for other services.
-func (w *provider) auditorDeclineReason(ctx context.Context, s *service, offers map[id]offer) (reason string, err error) {
-	var lost uint64
-	for key, o := range offers {
-		if o.Lost == 0 || !s.Hire || s.Auditor == 0 || w.Auditor != 0 {
-			continue
-		}
-		if _, known := w.auditorByService[key]; !known {
-			var x service
-			if err := getWithRetry(ctx, w.client, fmt.Sprintf("/v1/services/%x", key), &x); err != nil && !isNotFound(err) {
-				return "", err
-			}
-			w.auditorByService[key] = x.Auditor
-		}
-		if w.auditorByService[key] == s.Auditor {
-			lost += o.Lost
-		}
-	}
-	if lost > w.maxTotalStake()/defaultStakeMultiple {
-		reason = fmt.Sprintf("this auditor has recently slashed %d tokens, over a fifth of --max-stake; "+
-			"name it with --auditor if you trust it", lost)
-	}
-	return reason, nil
 }
 
 // ownOffers returns all offers of the account, by service.

@@ -42,8 +42,12 @@ func TestProviderDeclinesSamplesThatRequireAHigherUptime(t *testing.T) {
 
 // scriptedOpponents returns opponents with ten auditors, which report every epoch as failed when they act.
 func scriptedOpponents(t *testing.T, params ...market.GenesisParam) *serviceOpponents {
+	return scriptedOpponentsUnder(t, market.MaxRules(), params...)
+}
+
+func scriptedOpponentsUnder(t *testing.T, rules uint8, params ...market.GenesisParam) *serviceOpponents {
 	r := rand.New(rand.NewPCG(0, 0))
-	genesis := serviceSearchGenesis(r, market.MaxRules(), 40)
+	genesis := serviceSearchGenesis(r, rules, 40)
 	genesis.Params = append(genesis.Params, params...)
 	for i, a := range genesis.Accounts {
 		if a.ID > firstOpponentAccount && a.ID%4 == 1 {
@@ -58,11 +62,15 @@ func scriptedOpponents(t *testing.T, params ...market.GenesisParam) *serviceOppo
 }
 
 // request posts a service with epochs of 20 s, and reports whether the provider offers for it.
-func (g *serviceOpponents) request(auditor uint64, epochs uint32) (id market.ID, offered bool) {
-	g.send(firstOpponentAccount, &market.ServicePost{
+func (g *serviceOpponents) request(auditor uint64, epochs uint32, edits ...func(*market.ServicePost)) (id market.ID, offered bool) {
+	p := &market.ServicePost{
 		PriceMax: searchPrice, Budget: searchPrice * uint64(epochs), MinStake: 100, EpochMS: 20_000, Epochs: epochs,
 		Mechanism: market.Uptime, UptimeBps: 9900, Auditor: auditor, Hire: true, Resolution: 9,
-	})
+	}
+	for _, edit := range edits {
+		edit(p)
+	}
+	g.send(firstOpponentAccount, p)
 	g.flush()
 	g.stepProvider()
 	id = g.services[len(g.services)-1]
@@ -72,6 +80,7 @@ func (g *serviceOpponents) request(auditor uint64, epochs uint32) (id market.ID,
 
 func TestProviderPausesEverLongerForAClientThatDoesNotPay(t *testing.T) {
 	g := scriptedOpponents(t)
+	g.provider.Auditor = firstOpponentAccount + 1 // lifts the limit on unpaid time per auditor
 	id, _ := g.request(firstOpponentAccount+1, 60)
 	var served []uint32
 	for range 60 {
@@ -95,6 +104,7 @@ func TestHostileAuditorsCannotDrainAProvider(t *testing.T) {
 				g.tick(10_000)
 				g.act(0, 0)
 			}
+			g.tick(offerPauseFactor * 60_000)
 		}
 		for _, id := range g.services {
 			o, _ := g.state.Offer(id, honestProviderAccount)
@@ -117,6 +127,15 @@ func TestVerifierDeclinesAFeeBelowItsTransactionFees(t *testing.T) {
 	require.Contains(t, v.declineReason(s, 0), "transaction fees")
 	s.PanelFee++
 	require.Empty(t, v.declineReason(s, 0))
+}
+
+func TestProviderDeclinesAFeeForWhichNoAuditorWorks(t *testing.T) {
+	w := scriptedOpponents(t, market.GenesisParam{Key: market.MinimumFee, Value: 2}).provider
+	for fee, declines := range map[uint64]bool{1: true, 2: false} {
+		reason, err := w.unableAuditorReason(t.Context(), &service{Hire: true, Mechanism: "uptime", PanelFee: fee})
+		require.NoError(t, err)
+		require.Equal(t, declines, reason != "", fee)
+	}
 }
 
 func TestDecoysDoNotDisplaceAnOfferBehindAnUnprovenProvider(t *testing.T) {

@@ -50,11 +50,18 @@ func warnOfRelatedAuditor(ctx context.Context, c *client.Client, owner, auditor 
 	}
 }
 
-// receiveReadings subscribes to a device's live readings at a broker until ctx ends.
-func (p *party) receiveReadings(ctx context.Context, user string, source market.ID, at brokerInfo, onReading func(string)) {
+// receiveReadings subscribes to a device's live readings at a broker until ctx ends. onConnection is called whenever the
+// connection is made or lost.
+func (p *party) receiveReadings(
+	ctx context.Context, user string, source market.ID, at brokerInfo, onConnection func(open bool), onReading func(string),
+) {
 	receive := func(_ paho.Client, m paho.Message) { onReading(string(m.Payload())) }
 	c := p.loginAs(ctx, user, source, at, reconnectQuickly, p.restrictDial(ctx, at, nil), func(o *paho.ClientOptions) {
-		o.SetOnConnectHandler(func(c paho.Client) { awaitSubscription(ctx, c, feed.Topic(source, feed.Live), receive) })
+		o.SetOnConnectHandler(func(c paho.Client) {
+			onConnection(true)
+			awaitSubscription(ctx, c, feed.Topic(source, feed.Live), receive)
+		})
+		o.SetConnectionLostHandler(func(c paho.Client, _ error) { onConnection(c.IsConnectionOpen()) })
 	})
 	if c != nil {
 		<-ctx.Done()

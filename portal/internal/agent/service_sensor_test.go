@@ -43,7 +43,7 @@ func (s *cameraFixture) ownerMakesOffer(p Provider) bool {
 	w := newProvider(&p, party)
 	require.NoError(s, w.checkSettings(s.Context()))
 	w.servesCameras, w.offersOwnDevice = p.Resolution != 0, true
-	w.sensorArrivals.times, w.sensorArrivals.elapsedMS = []uint64{4000, 6000, 8000, 10_000}, func() uint64 { return 10_000 }
+	scriptSource(&w.sensorArrivals).deliver(5, 2000, arrival{})
 	_, err = w.refreshOffers(s.Context())
 	require.NoError(s, err)
 	require.False(s, w.recordReading(1), "the program publishes no readings")

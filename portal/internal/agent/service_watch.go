@@ -169,7 +169,7 @@ func (w *serviceWatcher) receiveSensorReadings(ctx context.Context, sensor marke
 			}
 			w.enqueue(ctx, func() error { return w.OnAccess(login) })
 		}
-		w.receiveReadings(ctx, feed.Party(w.account.Number, sensor), sensor, at, func(value string) {
+		w.receiveReadings(ctx, feed.Party(w.account.Number, sensor), sensor, at, func(bool) {}, func(value string) {
 			r := ServiceReading{sensor, value, time.Now()}
 			w.enqueue(ctx, func() error { return w.deliverReading(r) })
 		})

@@ -29,6 +29,7 @@ type source struct {
 	readingInterval time.Duration
 	seed            [32]byte
 	signal          func(time.Time) float64 // replaces the simulated kettle
+	onMessage       func()                  // if set, called for each reading of the MQTT topic
 	log             *slog.Logger
 }
 
@@ -65,6 +66,9 @@ func (s *source) open(ctx context.Context) (<-chan float64, error) {
 			if err != nil {
 				s.log.Warn("ignoring a message without a reading", "topic", m.Topic(), "error", err)
 				return
+			}
+			if s.onMessage != nil {
+				s.onMessage()
 			}
 			select {
 			case out <- v:
