@@ -234,3 +234,17 @@ workload: {app: savs, options: {start: steady}}, window: {warmup: 3s, measure: 4
 	require.Empty(t, got.Switches)
 	require.Greater(t, got.ThroughputTPS.Float(), 2800.0)
 }
+
+// With the default checkpoint interval, the logs of this view change occupy the channel for longer than its timeout.
+func TestLargeXPaxosFailsOverOnASharedChannel(t *testing.T) {
+	testenv.Slow(t)
+	s, err := scenario.Parse("test", []byte(`{protocol: xpaxos, n: 31, topology: site-2.4ghz, seed: 2, clients: 20,
+		workload: {app: market}, gateways: {count: 1, mode: portal}, window: {warmup: 0s, measure: 50s},
+		faults: [{kind: crash, nodes: [1], at: 4s}]}`))
+	require.NoError(t, err)
+	require.NoError(t, s.Resolve(Catalog()))
+	out, err := Sim(t.Context(), Catalog(), s, Options{})
+	require.NoError(t, err)
+	require.Empty(t, out.Result.Safety.Violations)
+	require.Less(t, out.Result.LongestOutageMS.Float(), 30_000.0)
+}

@@ -68,13 +68,21 @@ const (
 	livenessBoundFactor  = 16 // checks.liveness_bound
 )
 
+// In an XPaxos view change, each replica sends its log to t+1 replicas, and each entry has t+1 signatures. From
+// minShortLogReplicas on, a log of the default length can occupy a shared channel for longer than the view change may
+// take. Such a cluster therefore takes a checkpoint every shortLogCheckpoint slots.
+const (
+	minShortLogReplicas = 16
+	shortLogCheckpoint  = 32
+)
+
 // Derived returns the values that Resolve derived from the topology, by their keys in a scenario file; nil if all
 // defaults already suited the topology.
 func (s *Scenario) Derived() map[string]string { return maps.Clone(s.derivedValues) }
 
 // deriveTiming adapts the scenario to the delays of its topology. It raises the timeouts that the scenario omits,
-// decides on a forwarder for CONFIRM, and lets the application choose the ledger's periods, such as the clock tick. The
-// derived values become part of the scenario, as if they were in the file.
+// decides on a forwarder for CONFIRM and on XPaxos's checkpoint interval, and lets the application choose the ledger's
+// periods, such as the clock tick. The derived values become part of the scenario, as if they were in the file.
 func (s *Scenario) deriveTiming(c *Catalog, app *App, defaultClients bool) error {
 	if s.Timing == TimingFixed || c.Delays == nil {
 		return nil
@@ -95,6 +103,9 @@ func (s *Scenario) deriveTiming(c *Catalog, app *App, defaultClients bool) error
 	}
 	if s.Certifies() && s.Options.Resolved.Int(BlockOption) > 0 {
 		derived[certroute.ForwarderOption] = certroute.DeriveForwarderOption(s.Machines(), d.SharedChannel)
+	}
+	if s.entry.FaultModel == protocols.CrossFault && d.SharedChannel && s.Machines() >= minShortLogReplicas {
+		derived["checkpoint"] = shortLogCheckpoint
 	}
 	if err := s.deriveOptions(&s.Options, "options", derived); err != nil {
 		return err
