@@ -64,8 +64,8 @@ func TestPaidCallsManual(t *testing.T) {
 	run(exit.OK, buy, `^Price 2, via 127.* owner is account 12.*\nGET /forecast$`)
 	run(exit.OK, terms, `"path":"/forecast","price":"2"`)
 	run(exit.OK, limit, `per call: 5\nper day:  200 `)
-	run(exit.OK, buy+" -q -o out", "^$")
-	run(exit.OK, buy+" -qi -X put -H 'Note: ,' -d @out -o -", `(?s)^HTTP/1.1 200 OK.*\nPUT /forecast,GET /forecast$`)
+	run(exit.OK, buy+" -q -X DELETE -o out", "^$")
+	run(exit.OK, buy+" -qi -X put -H 'Note: ,' -d @out -o -", `(?s)^HTTP/1.1 200 OK.*\nPUT /forecast,DELETE /forecast$`)
 	run(exit.OK, buy+" -d @- --json -H 'Idempotency-Key: k'", `(?s)"bodyBase64".*"price": ?"2"`)
 	run(exit.OK, buy+" -d @- -H 'Idempotency-Key: k'", "Price 0")
 	run(exit.OK, at("edgebft://DEVICE/valve")+" -d =1 --key shop/keys/alice.key", `Price 0.*\nPOST /valve=1`)
@@ -74,6 +74,7 @@ func TestPaidCallsManual(t *testing.T) {
 		at("DEVICE/forcast"):                  "status 404: .*lists its routes",
 		at("DEVICE/forcast -X HEAD"):          "status 404: no_route",
 		at("DEVICE/forecast/../valve"):        "status 400",
+		buy + " -d 'GET /valve'":              "status 400: .*request line",
 		at("DEVICE/status/moved -o none"):     "none was not written, because .* status 302",
 		at("DEVICE/forecast/missing -o none"): "status 404; nothing was charged",
 		at(strings.Repeat("1", 32)):           "does not exist",
