@@ -167,7 +167,8 @@ func (a *arrivalLog) leaveReason(s *service, selected bool) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	gap := maxGapMS(s.IntervalMS)
-	if silence := a.silenceMS(a.connectedAt); silence > max(saturatingMul(gap, missesBeforeLeaving), minSilenceBeforeLeavingMS) {
+	maxSilence := max(saturatingMul(gap, missesBeforeLeaving), minSilenceBeforeLeavingMS)
+	if silence := a.silenceMS(a.connectedAt); silence > maxSilence {
 		return "the source has been silent for " + formatPeriod(silence)
 	}
 	if len(a.arrivals) < minArrivals {

@@ -10,7 +10,24 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market"
 )
+
+// A camera's owner writes the description from which verifiers and clients take the broker.
+func FuzzParseBroker(f *testing.F) {
+	description, err := describe(7, market.ID{1}, label{}, brokerInfo{address: "mqtts://broker.example:8883"})
+	require.NoError(f, err)
+	f.Add(description)
+	f.Fuzz(func(t *testing.T, description []byte) {
+		at, err := parseBroker(description, market.ID{1})
+		if err != nil {
+			return
+		}
+		if u, err := brokerURL(at.address); err == nil {
+			require.Contains(t, []string{"mqtt", "mqtts"}, u.Scheme)
+		}
+	})
+}
 
 // All hosts are literals, so this test neither resolves nor dials.
 func TestCheckAddress(t *testing.T) {

@@ -50,8 +50,8 @@ func warnOfRelatedAuditor(ctx context.Context, c *client.Client, owner, auditor 
 	}
 }
 
-// receiveReadings subscribes to a device's live readings at a broker until ctx ends. onConnection is called whenever the
-// connection is made or lost.
+// receiveReadings subscribes to a device's live readings at a broker until ctx ends. onConnection is called whenever
+// the connection is made or lost.
 func (p *party) receiveReadings(
 	ctx context.Context, user string, source market.ID, at brokerInfo, onConnection func(open bool), onReading func(string),
 ) {
