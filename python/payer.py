@@ -28,7 +28,7 @@ import threading
 import time
 import zlib
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from datetime import datetime, timezone
 from pathlib import Path
@@ -52,6 +52,7 @@ RETRY_TIME, RETRY_PAUSE, MAX_IDLE, CONFIRM_INTERVAL, RECHECK_INTERVAL, MAX_CHANN
 EXCHANGE_TIMEOUT, DOWNLOAD_TIMEOUT = 180, 3600  # seconds in all for a short response, and for a long one of call()
 MAX_RESPONSE, MAX_PROBE = 64 << 20, 4 << 10  # bytes that call() reads, and that it sends to learn a price
 MAX_ROUTES, MAX_ROUTE_PATH = 64, 200
+TURN_TIMEOUT, TURN_PAUSE = 15, 0.002  # seconds
 # Without an explicit deposit, a channel holds the price of FIRST_DEPOSIT_CALLS calls, or DEPOSIT_GROWTH times the
 # amount that the device has earned. All channels to one device hold at most 1/SHARE_DIVISOR of the tokens.
 FIRST_DEPOSIT_CALLS, DEPOSIT_GROWTH, SHARE_DIVISOR = 10, 2, 10
@@ -210,6 +211,8 @@ class _Call:
             self.device.update_routes(reply.content)
             if unable and self.device.route(self.method, self.path) == route:
                 raise unable
+            if 0 < offers < MAX_OFFERS - 1 and reply.headers["Edgebft-Refusal"] == "payment_required":
+                time.sleep(RETRY_PAUSE)  # the device may have failed to read a new deposit
         return reply
 
     def offer(self, route: str, price: int) -> None:
@@ -412,6 +415,17 @@ class _Depositor:
         self.rise = rise  # the amount that the daily limit must cover in addition to the fees
         self.account, self.fee = ledger.account(device.payer._seed), ledger.minimum_fee()
 
+    @contextmanager
+    def turn(self) -> Iterator[None]:
+        """Waits until no other program of the directory or machine is sending for the account, with the same nonce."""
+        name = sha(f"edgebft/turn/v1 {self.account.seed.hex()} {self.ledger.url}".encode())[:16].hex()
+        path = f"{'/dev/shm' if os.path.isdir('/dev/shm') else tempfile.gettempdir()}/edgebft-{name}"
+        with self.files.lock("account.lock", self.ledger.remaining()), ExitStack() as locks:
+            deadline = time.monotonic() + min(TURN_TIMEOUT, self.ledger.remaining())
+            with _temporary_lock(path + ".next", deadline):  # a program that sends continuously cannot overtake
+                locks.enter_context(_temporary_lock(path + ".lock", deadline))
+            yield
+
     def check_fees(self, transactions: int) -> "_Record":
         """Returns the budget if it covers a number of transactions and the call that needs them."""
         with self.files.budget() as budget:
@@ -449,7 +463,7 @@ class _Depositor:
     def refill(self, state: "_Record", on_deposit: Callable[[int], None]) -> None:
         """Sends at most one transaction. on_deposit gets the deposits that the ledger has before and after it."""
         s, path = _Record(state), "/v1/channels/" + state["channel"]
-        with self.files.lock_account(self.ledger.remaining()):
+        with self.turn():
             record = self.ledger.ask(path)
             if record["state"] != "open":
                 raise PaymentError(f"channel {s['channel']} is {record['state']}")
@@ -582,7 +596,7 @@ class _Funding(_Depositor):
             self.device.ask(f"channels/{self.state['channel']}/close", request, self.ledger.remaining())
         if self.record().get("state") == "open":
             try:
-                with self.files.lock_account(self.ledger.remaining()):
+                with self.turn():
                     self.account.send("ChannelStartSettle", bytes.fromhex(self.state["channel"]), fee=self.fee)
                 self.channel.log_fee(self.fee)
             except Refused:
@@ -596,7 +610,7 @@ class _Funding(_Depositor):
         It signs only once, because a portal could execute a transaction that it reports as rejected.
         """
         ask, payer = self.ledger.ask, self.account.number
-        with self.files.lock_account(self.ledger.remaining()):
+        with self.turn():
             payee, channels, _ = self.channels()
             settling = sum(c["state"] == "settling" for c in channels)
             if settling >= MAX_SETTLING:
@@ -649,10 +663,16 @@ class _Ledger(Portal):
         return self.thread.start + self.thread.timeout - time.monotonic()
 
     def open(self, *request: Any, **options: Any) -> Any:
-        options["timeout"] = min(self.remaining(), self.thread.timeout / len(self.urls))
-        if options["timeout"] <= 0:
-            raise PaymentError(f"the ledger did not respond within {self.thread.timeout} seconds")
-        return super().open(*request, **options)
+        while True:
+            options["timeout"] = min(self.remaining(), self.thread.timeout / len(self.urls))
+            if options["timeout"] <= 0:
+                raise PaymentError(f"the ledger did not respond within {self.thread.timeout} seconds")
+            try:
+                return super().open(*request, **options)
+            except Refused as e:  # frequent refills can reach the portal's rate limit
+                if e.problem["status"] != 429 or self.remaining() <= RETRY_PAUSE:
+                    raise
+            time.sleep(RETRY_PAUSE)
 
     def lookup(self, path: str) -> dict[str, Any]:
         """Returns a record, which is empty if it is absent."""
@@ -1138,10 +1158,6 @@ class _Directory:
             finally:
                 fcntl.flock(file, fcntl.LOCK_UN)  # a forked child would keep the lock after the close
 
-    def lock_account(self, timeout: float) -> AbstractContextManager[_Record]:
-        """Waits until no other program of the directory is making a deposit, which would use the same nonce."""
-        return self.lock("account.lock", timeout)
-
     @contextmanager
     def budget(self) -> Iterator[_Record]:
         """Yields today's allowance, and stores its changes unless the block raises an exception."""
@@ -1234,6 +1250,34 @@ def _flock(file: io.FileIO, timeout: float) -> None:
     threading.Thread(target=wait, daemon=True).start()
     if not locked.wait(max(0, timeout)):
         raise PaymentError(f"{file.name!r} is locked by another call")
+
+
+@contextmanager
+def _temporary_lock(path: str, deadline: float) -> Iterator[None]:
+    """Locks a file that exists only until it is unlocked. It continues without the lock if it cannot get it in time."""
+    while time.monotonic() < deadline:
+        with ExitStack() as cleanup:
+            try:
+                try:
+                    file = os.open(path, os.O_RDONLY | os.O_CREAT | os.O_EXCL, 0o644)  # follows no link of another user
+                except FileExistsError:
+                    file = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
+                cleanup.callback(os.close, file)
+                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                locked = os.path.samestat(os.fstat(file), os.stat(path))  # its previous holder may have removed it
+            except (BlockingIOError, FileNotFoundError):
+                locked = False
+            except OSError:
+                break
+            if locked:
+                try:
+                    yield
+                finally:
+                    with suppress(OSError):
+                        os.remove(path)
+                return
+        time.sleep(TURN_PAUSE)
+    yield
 
 
 def _directory_for(own: Path, key: Ed25519PrivateKey) -> _Directory:

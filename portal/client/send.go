@@ -6,11 +6,10 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/system/warn"
+	"github.com/edgebft/edgebft/portal/internal/turn"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -29,13 +28,14 @@ const maxUnprovedFees = 10
 // Send signs a transaction, with co-signers if it needs any, and retries until the portal reports the outcome. A
 // rejection is returned as a *Problem. If ctx ends first, the transaction may still be ordered up to a minute later.
 //
-// If another process takes the account's nonce first, Send signs again. It does not do so for a payment or deposit
+// If another program takes the account's nonce first, Send signs again. It does not do so for a payment or deposit
 // unless it can verify the rejection, which needs several portals. A portal could otherwise execute both signatures.
+// The Go programs of one machine therefore take turns in sending for an account.
 func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signer) (*Receipt, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.isProved() {
-		release, err := a.awaitTurn(ctx)
+		release, err := turn.Take(ctx, a.wallet.Seed, a.client.URL())
 		if err != nil {
 			return nil, err
 		}
@@ -124,35 +124,6 @@ func (a *Account) awaitNonce(ctx context.Context) error {
 		}
 		if err := sleep(ctx, wait); err != nil {
 			return err
-		}
-	}
-}
-
-// sender identifies an account across the Account values of this process.
-type sender struct {
-	portals string
-	account uint64
-}
-
-// runningSends maps a sender to a channel that is closed when its running Send returns.
-var runningSends sync.Map
-
-// awaitTurn waits until no other Account value of this process is sending for the account, so that the two do not
-// compete for a nonce.
-func (a *Account) awaitTurn(ctx context.Context) (release func(), err error) {
-	key, done := sender{strings.Join(a.client.selector.urls, ","), a.Number}, make(chan struct{})
-	for {
-		other, busy := runningSends.LoadOrStore(key, done)
-		if !busy {
-			return func() {
-				runningSends.Delete(key)
-				close(done)
-			}, nil
-		}
-		select {
-		case <-other.(chan struct{}):
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
 		}
 	}
 }

@@ -150,6 +150,11 @@ func (c *call) negotiatePayment(ctx context.Context) (*http.Response, error) {
 		if offerErr != nil && c.routeOf(c.request) == route {
 			return nil, offerErr
 		}
+		if offers > 1 && code == direct.PaymentRequired.Code { // the device may have failed to read a new deposit
+			if err := waitBeforeRetry(ctx); err != nil {
+				return nil, err
+			}
+		}
 	}
 }
 

@@ -66,10 +66,9 @@ func (d *depositor) readHoldings(ctx context.Context) (h holdings, err error) {
 	var own, payee struct {
 		Account, Balance uint64 `json:",string"`
 	}
-	api := d.seller.client
-	channels, err := d.account.Channels(ctx)
-	if err := cmp.Or(err, api.Get(ctx, fmt.Sprintf("/v1/accounts/%d", d.account.Number), &own),
-		api.Get(ctx, fmt.Sprintf("/v1/accounts?key=%x", d.seller.link.Load().Key), &payee)); err != nil {
+	channels, err := retryThrottled(ctx, d.account.Channels)
+	if err := cmp.Or(err, d.seller.get(ctx, fmt.Sprintf("/v1/accounts/%d", d.account.Number), &own),
+		d.seller.get(ctx, fmt.Sprintf("/v1/accounts?key=%x", d.seller.link.Load().Key), &payee)); err != nil {
 		return h, err
 	}
 	h.balance, h.payee = own.Balance, payee.Account
@@ -118,7 +117,7 @@ func (d *depositor) refill(ctx context.Context, s spending.Seller) (before, afte
 	}
 	defer lock.Close()
 	id := market.ID(s.Channel)
-	record, err := d.account.Channel(ctx, id)
+	record, err := d.readChannel(ctx, s.Channel)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -139,7 +138,7 @@ func (d *depositor) refill(ctx context.Context, s spending.Seller) (before, afte
 		return s.Deposit, s.Deposit + amount, nil
 	}
 	if _, rejected := errors.AsType[*client.Problem](err); rejected { // an interrupted refill may have used the nonce
-		if record, failure := d.account.Channel(ctx, id); failure == nil && record.Deposit > s.Deposit {
+		if record, failure := d.readChannel(ctx, s.Channel); failure == nil && record.Deposit > s.Deposit {
 			return s.Deposit, record.Deposit, nil
 		}
 	}
@@ -160,8 +159,8 @@ func (c *channel) refillInBackground(a spending.Allowance, price uint64) {
 		ledger, cancel := d.seller.withLedgerTimeout(context.Background(), false)
 		defer cancel()
 		var before, after, fee uint64
-		var err error
-		if d.account, err = d.seller.client.Account(ledger, d.seller.seed); err == nil {
+		err := d.readAccount(ledger)
+		if err == nil {
 			before, after, err = d.refill(ledger, s)
 			fee = d.fee()
 		}

@@ -10,11 +10,13 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 	"github.com/edgebft/edgebft/portal/internal/spending"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -137,4 +139,22 @@ func TestPortalThatDeniesADepositGetsNoSecond(t *testing.T) {
 	f.buy(2) // one opening and one refill
 	require.EqualValues(t, 2, posts.Load())
 	require.EqualValues(t, 4, f.channel().Deposit)
+}
+
+func TestRefillWaitsForThePortalsRateLimit(t *testing.T) {
+	testenv.Slow(t)
+	f := newFixture(t)
+	f.setLimits(1000, 2)
+	var seen sync.Map
+	f.portal = f.serve(func(w http.ResponseWriter, r *http.Request) {
+		if _, again := seen.LoadOrStore(r.URL.Path, true); !again {
+			http.Error(w, "{}", http.StatusTooManyRequests)
+			return
+		}
+		f.handler.ServeHTTP(w, r)
+	})
+	f.restartPayer()
+	f.buy(1)
+	seen.Clear()
+	f.buy(1)
 }

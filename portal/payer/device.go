@@ -107,7 +107,8 @@ func (d *device) refreshRecord(ctx context.Context, force bool) error {
 		defer cancel()
 		old := r.Value
 		r.Value.Device = d.id
-		switch p, err := direct.Find(read, d.client, r.Value.Peer); {
+		find := func(ctx context.Context) (direct.Peer, error) { return direct.Find(ctx, d.client, r.Value.Peer) }
+		switch p, err := retryThrottled(read, find); {
 		case isNotFound(err) && !known:
 			return fmt.Errorf("device %s does not exist; check the ID and the portal", d.hexID)
 		case err == nil:

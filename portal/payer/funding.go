@@ -12,7 +12,6 @@ import (
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 	"github.com/edgebft/edgebft/portal/internal/spending"
-	"github.com/edgebft/edgebft/workloads/market"
 )
 
 const (
@@ -63,7 +62,7 @@ func (c *channel) fund(ctx context.Context, a spending.Allowance, price uint64, 
 func (c *channel) isYoung() bool { return time.Since(time.Unix(c.Value.Opened, 0)) < maxChannelAge }
 
 func (f *funding) run(ctx context.Context, usable bool) (err error) {
-	if f.account, err = f.device.client.Account(ctx, f.device.seed); err != nil {
+	if err := f.readAccount(ctx); err != nil {
 		return err
 	}
 	if err := f.resumeOpening(ctx); err != nil {
@@ -103,7 +102,7 @@ func (f *funding) awaitDeviceAcceptance(ctx context.Context) error {
 // refillOrClose adds to the channel's deposit. If the channel is unusable or due for replacement, it is closed instead.
 func (f *funding) refillOrClose(ctx context.Context, usable bool) error {
 	s := &f.Value
-	record, err := f.account.Channel(ctx, market.ID(s.Channel))
+	record, err := f.readChannel(ctx, s.Channel)
 	if isNotFound(err) && !usable { // the channel closed long ago, and its record was pruned
 		return f.dropChannel(0)
 	}
@@ -152,7 +151,7 @@ func (f *funding) canReplaceChannel(ctx context.Context) bool {
 	if err == nil {
 		_, err = f.amount(h, spending.Seller{})
 	}
-	err = cmp.Or(err, f.checkFees(2), f.device.client.Get(ctx, "/v1/status", &status))
+	err = cmp.Or(err, f.checkFees(2), f.device.get(ctx, "/v1/status", &status))
 	return err == nil && !status.CutOff() && status.Behind <= maxLedgerLagMS
 }
 

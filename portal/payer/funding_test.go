@@ -158,7 +158,8 @@ func TestLostOpeningIsReplacedIfItsNonceWasUsed(t *testing.T) {
 func TestTwoDirectoriesWithOneKeyEndUpWithSeparateChannels(t *testing.T) {
 	f := newFixture(t)
 	f.setLimits(1000, 100)
-	other := f.newPayer(t.TempDir())
+	other := New(f.api.URL(), f.seed, t.TempDir()) // at another URL, it takes no turns, as on another machine
+	t.Cleanup(other.CloseIdleConnections)
 	f.onRequest.Store(new(func(r *http.Request) {
 		// let the other payer open a channel first, with the same nonce and therefore the same channel ID
 		if r.Method == http.MethodPost {

@@ -14,6 +14,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/direct"
 	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/portal/internal/spending"
+	"github.com/edgebft/edgebft/portal/internal/turn"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -39,7 +40,7 @@ func (f *funding) adopt(ctx context.Context) (usable bool, err error) {
 	if best == nil {
 		return false, nil
 	}
-	status, err := f.device.client.Status(ctx)
+	status, err := retryThrottled(ctx, f.device.client.Status)
 	if err != nil {
 		return false, err
 	}
@@ -61,7 +62,7 @@ func (f *funding) settlementPeriod(ctx context.Context) (uint64, error) {
 			Shortest    uint64 `json:"s_min_ms,string"`
 		}
 	}
-	err := f.device.client.Get(ctx, "/v1/params", &rules)
+	err := f.device.get(ctx, "/v1/params", &rules)
 	return max(rules.Params.Recommended, rules.Params.Shortest, minSettleMS), err
 }
 
@@ -77,7 +78,12 @@ func (f *funding) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	op, err := f.account.Sign(ctx, p)
+	release, err := turn.Take(ctx, f.device.seed, f.device.client.URL())
+	if err != nil {
+		return err
+	}
+	defer release()
+	op, err := retryThrottled(ctx, func(ctx context.Context) ([]byte, error) { return f.account.Sign(ctx, p) })
 	if err != nil {
 		return err
 	}
@@ -147,7 +153,7 @@ func (f *funding) finishOpening(ctx context.Context, resumed bool) error {
 	if failure != nil && (!refused || refusal.Status >= http.StatusInternalServerError) {
 		return failure
 	}
-	record, err := f.account.Channel(ctx, market.ID(s.Channel))
+	record, err := f.readChannel(ctx, s.Channel)
 	if refused && isNotFound(err) {
 		f.Value = spending.Seller{Previous: s.Previous} // if the channel appears after all, the next call adopts it
 		return cmp.Or(f.Save(), failure)

@@ -179,7 +179,7 @@ class Replies(Case):
         bob = self.scripted(respond)
         used = 0
         for _ in range(500):
-            with patch.object(payer, "RETRY_TIME", 0), suppress(payer.PaymentError, payer.Refused):
+            with patch.multiple(payer, RETRY_TIME=0, RETRY_PAUSE=0), suppress(payer.PaymentError, payer.Refused):
                 bob.call(DEVICE, "/forecast")
             with bob._files.lock(DEVICE + ".channel.json") as state, bob._files.budget() as budget:
                 self.assertLessEqual(budget["promised"] - used, 10)
