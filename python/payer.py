@@ -28,7 +28,7 @@ import threading
 import time
 import zlib
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from datetime import datetime, timezone
 from pathlib import Path
@@ -52,7 +52,6 @@ RETRY_TIME, RETRY_PAUSE, MAX_IDLE, CONFIRM_INTERVAL, RECHECK_INTERVAL, MAX_CHANN
 EXCHANGE_TIMEOUT, DOWNLOAD_TIMEOUT = 180, 3600  # seconds in all for a short response, and for a long one of call()
 MAX_RESPONSE, MAX_PROBE = 64 << 20, 4 << 10  # bytes that call() reads, and that it sends to learn a price
 MAX_ROUTES, MAX_ROUTE_PATH = 64, 200
-TURN_TIMEOUT, TURN_PAUSE = 15, 0.002  # seconds
 # Without an explicit deposit, a channel holds the price of FIRST_DEPOSIT_CALLS calls, or DEPOSIT_GROWTH times the
 # amount that the device has earned. All channels to one device hold at most 1/SHARE_DIVISOR of the tokens.
 FIRST_DEPOSIT_CALLS, DEPOSIT_GROWTH, SHARE_DIVISOR = 10, 2, 10
@@ -62,7 +61,7 @@ LOG_SEGMENT, MAX_LOG = 8 << 20, 64 << 20  # bytes
 MAX_OFFERS = 4  # per call: without a payment, and after refusals for the price, the total and the channel
 MAX_SETTLING = 8  # bounds the deposits that a device can lock by refusing one channel after another
 MIN_SETTLE_MS, MAX_LAG_MS = 3_600_000, 30_000
-NONCE_REPLAY, EXPIRED = 106, 108  # result codes
+SIGN_AGAIN = (106, 108)  # result codes: another program used the nonce, or the transaction expired
 NEVER_SOLD = re.compile(r"^/\.edgebft/|/[. ]+(/|$)|//|[\\;?#\x00-\x1f]|%[0-9a-fA-F]{2}")  # reserved or ambiguous paths
 
 
@@ -415,16 +414,19 @@ class _Depositor:
         self.rise = rise  # the amount that the daily limit must cover in addition to the fees
         self.account, self.fee = ledger.account(device.payer._seed), ledger.minimum_fee()
 
-    @contextmanager
-    def turn(self) -> Iterator[None]:
-        """Waits until no other program of the directory or machine is sending for the account, with the same nonce."""
-        name = sha(f"edgebft/turn/v1 {self.account.seed.hex()} {self.ledger.url}".encode())[:16].hex()
-        path = f"{'/dev/shm' if os.path.isdir('/dev/shm') else tempfile.gettempdir()}/edgebft-{name}"
-        with self.files.lock("account.lock", self.ledger.remaining()), ExitStack() as locks:
-            deadline = time.monotonic() + min(TURN_TIMEOUT, self.ledger.remaining())
-            with _temporary_lock(path + ".next", deadline):  # a program that sends continuously cannot overtake
-                locks.enter_context(_temporary_lock(path + ".lock", deadline))
-            yield
+    def turn(self) -> AbstractContextManager["_Record"]:
+        """Waits until no other program of the directory is making a deposit, which would use the same nonce."""
+        return self.files.lock("account.lock", self.ledger.remaining())
+
+    def send(self, kind: str, channel: str, *fields: int) -> None:
+        while True:
+            try:
+                self.account.send(kind, bytes.fromhex(channel), *fields, fee=self.fee)
+                return
+            except Refused as e:
+                if e.problem.get("code") not in SIGN_AGAIN:
+                    raise
+            time.sleep(RETRY_PAUSE)
 
     def check_fees(self, transactions: int) -> "_Record":
         """Returns the budget if it covers a number of transactions and the call that needs them."""
@@ -461,7 +463,7 @@ class _Depositor:
         return target - unspent
 
     def refill(self, state: "_Record", on_deposit: Callable[[int], None]) -> None:
-        """Sends at most one transaction. on_deposit gets the deposits that the ledger has before and after it."""
+        """on_deposit gets the deposits that the ledger has before and after the refill."""
         s, path = _Record(state), "/v1/channels/" + state["channel"]
         with self.turn():
             record = self.ledger.ask(path)
@@ -472,7 +474,7 @@ class _Depositor:
             if not (amount := self.amount(s)):
                 return
             try:
-                self.account.send("ChannelDeposit", bytes.fromhex(s["channel"]), amount, fee=self.fee)
+                self.send("ChannelDeposit", s["channel"], amount)
             except Refused:  # an interrupted refill may have used the nonce
                 amount = int(self.ledger.ask(path)["deposit"]) - s["deposit"]
                 if amount <= 0:
@@ -527,7 +529,7 @@ class _Funding(_Depositor):
             usable = self.adopt()
         if self.channel.exists():
             self.renew(usable)
-        if not self.channel.exists():
+        while not self.channel.exists():
             self.open()
         while not self.channel.confirm():  # the device cannot look the channel up during an outage
             if self.ledger.remaining() <= 0:
@@ -597,7 +599,7 @@ class _Funding(_Depositor):
         if self.record().get("state") == "open":
             try:
                 with self.turn():
-                    self.account.send("ChannelStartSettle", bytes.fromhex(self.state["channel"]), fee=self.fee)
+                    self.send("ChannelStartSettle", self.state["channel"])
                 self.channel.log_fee(self.fee)
             except Refused:
                 if self.record().get("state") == "open":
@@ -607,7 +609,7 @@ class _Funding(_Depositor):
     def open(self) -> None:
         """Stores the transaction before it sends it, so that a crash does not lead to a second deposit.
 
-        It signs only once, because a portal could execute a transaction that it reports as rejected.
+        If another program takes the nonce first, it returns without a channel.
         """
         ask, payer = self.ledger.ask, self.account.number
         with self.turn():
@@ -632,11 +634,8 @@ class _Funding(_Depositor):
         except Refused as e:
             if not self.record():
                 s.reset(previous=s["previous"])  # if the channel appears after all, the next call adopts it
-                if resumed and e.problem.get("code") in (NONCE_REPLAY, EXPIRED):
+                if e.problem.get("code") in SIGN_AGAIN:
                     return
-                if e.problem.get("code") == NONCE_REPLAY:
-                    raise PaymentError("the portal reports that another program used the account at the same time; "
-                                       "repeat the call") from e
                 raise
             adopted = not resumed
         deposit = int(self.ledger.ask("/v1/channels/" + s["channel"])["deposit"])
@@ -1250,34 +1249,6 @@ def _flock(file: io.FileIO, timeout: float) -> None:
     threading.Thread(target=wait, daemon=True).start()
     if not locked.wait(max(0, timeout)):
         raise PaymentError(f"{file.name!r} is locked by another call")
-
-
-@contextmanager
-def _temporary_lock(path: str, deadline: float) -> Iterator[None]:
-    """Locks a file that exists only until it is unlocked. It continues without the lock if it cannot get it in time."""
-    while time.monotonic() < deadline:
-        with ExitStack() as cleanup:
-            try:
-                try:
-                    file = os.open(path, os.O_RDONLY | os.O_CREAT | os.O_EXCL, 0o644)  # follows no link of another user
-                except FileExistsError:
-                    file = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
-                cleanup.callback(os.close, file)
-                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                locked = os.path.samestat(os.fstat(file), os.stat(path))  # its previous holder may have removed it
-            except (BlockingIOError, FileNotFoundError):
-                locked = False
-            except OSError:
-                break
-            if locked:
-                try:
-                    yield
-                finally:
-                    with suppress(OSError):
-                        os.remove(path)
-                return
-        time.sleep(TURN_PAUSE)
-    yield
 
 
 def _directory_for(own: Path, key: Ed25519PrivateKey) -> _Directory:

@@ -156,6 +156,58 @@ func (a *Account) fetchLastNonce(ctx context.Context) (uint64, error) {
 	return now.Nonce, err
 }
 
+// Send signs a transaction, with co-signers if it needs any, and retries until the portal reports the outcome. A
+// rejection is returned as a *Problem. If ctx ends first, the transaction may still be ordered up to a minute later.
+func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signer) (*Receipt, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	refreshed := false
+	if time.Since(a.refreshedAt) > feeCacheTTL {
+		refreshed = a.refresh(ctx) == nil // on failure, use the cached fee; the ledger rejects it if it is too low
+	}
+	for {
+		if err := a.checkFee(); err != nil {
+			return nil, err
+		}
+		proved := a.client.selector.provedLedger.Load() != nil
+		// Fetch the current nonce before sending. If a portal rejected an outdated nonce, the client could not verify that
+		// rejection.
+		if proved {
+			if nonce, err := a.fetchLastNonce(ctx); err == nil {
+				a.wallet.Nonce = nonce
+			}
+		}
+		before, fee := a.wallet.Nonce, a.wallet.Fee
+		a.wallet.ValidUntil = a.nextExpiry()
+		op, err := a.wallet.Tx(p, co...)
+		if err != nil {
+			return nil, err
+		}
+		r, err := a.client.Post(ctx, op)
+		refusal := asProblem(err)
+		if refusal == nil {
+			return r, err
+		}
+		if refusal.NextNonce > 0 {
+			a.wallet.Nonce = refusal.NextNonce - 1
+		}
+		if c := market.Code(refusal.Code); (c == market.ErrExpired || c == market.ErrFee) && !refreshed {
+			// Retry with the current fee and ledger time. A client that verifies responses does not retry after ErrFee unless
+			// the fee has risen, because the error otherwise means only that the sender could not afford the fee. The
+			// rejected transaction can then still execute later, so signing a second transaction could pay twice.
+			if refreshed = a.refresh(ctx) == nil; refreshed && (!proved || c == market.ErrExpired || a.wallet.Fee > fee) {
+				continue
+			}
+		}
+		// Another program uses the same account, and this transaction did not consume the nonce. Retry with the corrected
+		// nonce.
+		if c := market.Code(refusal.Code); (c == market.ErrNonceReplay || c == market.ErrNonceGap) && a.wallet.Nonce != before {
+			continue
+		}
+		return nil, refusal
+	}
+}
+
 // Post submits a signed transaction and retries until the portal reports the outcome. It is idempotent.
 func (c *Client) Post(ctx context.Context, op []byte) (*Receipt, error) {
 	url, since := c.URL(), time.Now() // the portal in use has had the transaction since then

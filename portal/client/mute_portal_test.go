@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,14 +26,11 @@ func TestSendTakesOneExchangeOnAnOpenConnection(t *testing.T) {
 	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
 		GotConn: func(info httptrace.GotConnInfo) { exchanges = append(exchanges, info.Conn) },
 	})
-	_, err = a.Send(ctx, &market.StakeDeposit{Amount: 3})
-	require.NoError(t, err)
-	require.Len(t, exchanges, 2, "only a payment or deposit fetches the nonce first")
 	for range 3 {
-		_, err = a.Send(ctx, &market.StakeWithdraw{Amount: 1})
+		_, err = a.Send(ctx, &market.Transfer{To: 2, Amount: 1})
 		require.NoError(t, err)
 	}
-	require.Equal(t, slices.Repeat(exchanges[:1], 2+3), exchanges)
+	require.Equal(t, []net.Conn{exchanges[0], exchanges[0], exchanges[0]}, exchanges)
 }
 
 func TestVerifyingClientLeavesAMutePortal(t *testing.T) {

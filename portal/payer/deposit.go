@@ -108,8 +108,8 @@ func (d *depositor) amount(h holdings, s spending.Seller) (uint64, error) {
 	return target - unspent, d.checkFees(1)
 }
 
-// refill adds to the deposit of the open channel s, with at most one transaction. It returns the deposits that the
-// ledger had before and after that, as far as they are known.
+// refill adds to the deposit of the open channel s. It returns the deposits that the ledger had
+// before and after that, as far as they are known.
 func (d *depositor) refill(ctx context.Context, s spending.Seller) (before, after uint64, err error) {
 	lock, err := d.seller.dir.LockAccount(ctx)
 	if err != nil {

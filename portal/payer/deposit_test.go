@@ -4,14 +4,11 @@ package payer
 
 import (
 	"fmt"
-	"io"
 	"math"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -119,26 +116,6 @@ func TestChannelForReadingsIsNotAdopted(t *testing.T) {
 	f.send(buyer, &market.ChannelOpen{Payee: station, Deposit: 50, SettleMS: minSettleMS, Price: 2})
 	f.buy(1)
 	require.Len(t, f.channels(), 2)
-}
-
-func TestPortalThatDeniesADepositGetsNoSecond(t *testing.T) {
-	f := newFixture(t)
-	f.setLimits(1000, 2)
-	var posts atomic.Int64
-	f.portal = f.serve(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodPost {
-			f.handler.ServeHTTP(w, r)
-			return
-		}
-		f.handler.ServeHTTP(httptest.NewRecorder(), r)
-		_, _ = io.Copy(io.Discard, r.Body)
-		w.WriteHeader(http.StatusConflict)
-		fmt.Fprintf(w, `{"code":%d,"nextNonce":"%d"}`, market.ErrNonceReplay, posts.Add(1)+1)
-	})
-	f.restartPayer()
-	f.buy(2) // one opening and one refill
-	require.EqualValues(t, 2, posts.Load())
-	require.EqualValues(t, 4, f.channel().Deposit)
 }
 
 func TestRefillWaitsForThePortalsRateLimit(t *testing.T) {

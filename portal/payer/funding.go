@@ -65,7 +65,7 @@ func (f *funding) run(ctx context.Context, usable bool) (err error) {
 	if err := f.readAccount(ctx); err != nil {
 		return err
 	}
-	if err := f.resumeOpening(ctx); err != nil {
+	if err := f.finishOpening(ctx, true); err != nil {
 		return err
 	}
 	if !f.exists() && f.Value.Chain == 0 {
@@ -78,7 +78,7 @@ func (f *funding) run(ctx context.Context, usable bool) (err error) {
 			return err
 		}
 	}
-	if !f.exists() {
+	for !f.exists() {
 		if err := f.open(ctx); err != nil {
 			return err
 		}

@@ -14,7 +14,6 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/direct"
 	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/portal/internal/spending"
-	"github.com/edgebft/edgebft/portal/internal/turn"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -67,7 +66,7 @@ func (f *funding) settlementPeriod(ctx context.Context) (uint64, error) {
 }
 
 // open opens a new channel. It stores the transaction before sending it, so that a crash does not lead to a second
-// deposit. It signs only once, because a portal could execute a transaction that it reports as rejected.
+// deposit. If another program takes the nonce first, open returns without a channel or an error.
 func (f *funding) open(ctx context.Context) error {
 	lock, err := f.device.dir.LockAccount(ctx)
 	if err != nil {
@@ -78,11 +77,6 @@ func (f *funding) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	release, err := turn.Take(ctx, f.device.seed, f.device.client.URL())
-	if err != nil {
-		return err
-	}
-	defer release()
 	op, err := retryThrottled(ctx, func(ctx context.Context) ([]byte, error) { return f.account.Sign(ctx, p) })
 	if err != nil {
 		return err
@@ -98,16 +92,7 @@ func (f *funding) open(ctx context.Context) error {
 	if err := f.Sync(); err != nil {
 		return err
 	}
-	err = f.finishOpening(ctx, false)
-	if isRejectedWith(err, market.ErrNonceReplay) {
-		return errors.New("the portal reports that another program used the account at the same time; repeat the call")
-	}
-	return err
-}
-
-func isRejectedWith(err error, code market.Code) bool {
-	p, ok := errors.AsType[*client.Problem](err)
-	return ok && market.Code(p.Code) == code
+	return f.finishOpening(ctx, false)
 }
 
 func (f *funding) buildChannelOpen(ctx context.Context) (*market.ChannelOpen, error) {
@@ -129,24 +114,15 @@ func (f *funding) buildChannelOpen(ctx context.Context) (*market.ChannelOpen, er
 	return &market.ChannelOpen{Payee: h.payee, Deposit: deposit, SettleMS: period}, cmp.Or(errFunds, err)
 }
 
-// resumeOpening submits the ChannelOpen transaction that an earlier call has stored, if any.
-func (f *funding) resumeOpening(ctx context.Context) error {
-	if f.Value.Opening == nil {
-		return nil
-	}
-	err := f.finishOpening(ctx, true)
-	if isRejectedWith(err, market.ErrNonceReplay) || isRejectedWith(err, market.ErrExpired) {
-		return nil
-	}
-	return err
-}
-
-// finishOpening submits the stored ChannelOpen transaction, and records its outcome. A rejected transaction's channel
-// is used if it exists:
+// finishOpening submits the stored ChannelOpen transaction, if any, and records its outcome. A rejected transaction's
+// channel is used if it exists:
 //   - A resumed transaction, which an earlier call stored, may have executed long ago.
 //   - Otherwise another program with the same key has opened the channel, which is then adopted.
 func (f *funding) finishOpening(ctx context.Context, resumed bool) error {
 	s := &f.Value
+	if s.Opening == nil {
+		return nil
+	}
 	_, failure := f.device.client.Post(ctx, s.Opening)
 	refusal, refused := errors.AsType[*client.Problem](failure)
 	// Without a definite rejection, the transaction may still execute, so it stays stored.
@@ -156,6 +132,9 @@ func (f *funding) finishOpening(ctx context.Context, resumed bool) error {
 	record, err := f.readChannel(ctx, s.Channel)
 	if refused && isNotFound(err) {
 		f.Value = spending.Seller{Previous: s.Previous} // if the channel appears after all, the next call adopts it
+		if code := market.Code(refusal.Code); code == market.ErrNonceReplay || code == market.ErrExpired {
+			failure = nil // the caller signs again
+		}
 		return cmp.Or(f.Save(), failure)
 	}
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// serviceChecker checks the three properties in docs/reference/ledger-rules.md. It uses the ledger's records and the
+// serviceChecker checks the three fairness goals in docs/reference/ledger-rules.md. It uses the ledger's records and the
 // simulation's record of what was delivered. It relies neither on the programs' state nor on the ledger's own
 // accounting of costs.
 type serviceChecker struct {
