@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"runtime"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -312,4 +313,24 @@ func BenchmarkPaidCalls(b *testing.B) {
 			require.EqualValues(b, 3*(b.N+1), stored[0].Cum)
 		})
 	}
+}
+
+// BenchmarkPaidPosts is like BenchmarkPaidCalls, but each call has a body, and thus its own connection to the upstream.
+func BenchmarkPaidPosts(b *testing.B) {
+	s := newCallFixture(b, "127.0.0.1:0", serveForecast)
+	s.run()
+	web, url := &http.Client{Transport: s.transport}, fmt.Sprintf("edgebft://%x/", s.id())
+	post := func() {
+		response, err := web.Post(url, "application/json", strings.NewReader(`{"hours": 3}`))
+		require.NoError(b, err)
+		defer response.Body.Close()
+		_, err = io.Copy(io.Discard, response.Body)
+		require.NoError(b, err)
+		require.Equal(b, http.StatusOK, response.StatusCode)
+	}
+	post()
+	for b.Loop() {
+		post()
+	}
+	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "calls/s")
 }
