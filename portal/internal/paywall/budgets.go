@@ -40,9 +40,15 @@ func newBudget(perParty, total int64) *budget {
 
 // acquire reserves n units, or returns a Problem. The parameter use names the resource's users, such as "uploads".
 func (b *budget) acquire(ctx context.Context, p party, n int64, use string) (release func(), err error) {
+	releaseQuota := b.perParty.TryAcquire(p, n)
+	if releaseQuota != nil && b.total.TryAcquire(n) { // the common case needs no timer
+		return b.releaser(n, releaseQuota), nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, httpserver.ReadTimeout)
 	defer cancel()
-	releaseQuota, err := b.perParty.Acquire(ctx, p, n)
+	if releaseQuota == nil {
+		releaseQuota, err = b.perParty.Acquire(ctx, p, n)
+	}
 	if err != nil {
 		return nil, httpserver.Unavailable.With("the device is busy with your other %s; retry later", use)
 	}
@@ -55,10 +61,14 @@ func (b *budget) acquire(ctx context.Context, p party, n int64, use string) (rel
 		releaseQuota()
 		return nil, httpserver.Unavailable.With("the device is busy with other %s; retry later", use)
 	}
+	return b.releaser(n, releaseQuota), nil
+}
+
+func (b *budget) releaser(n int64, releaseQuota func()) func() {
 	return func() {
 		b.total.Release(n)
 		releaseQuota()
-	}, nil
+	}
 }
 
 // class holds the budgets of one kind of call: free, paid, or made by the owner. No class can block another.

@@ -41,10 +41,24 @@ func (t *Table[Party]) Acquire(ctx context.Context, p Party, n int64) (release f
 		t.unref(p, e)
 		return nil, err
 	}
+	return t.releaser(p, e, n), nil
+}
+
+// TryAcquire is like Acquire, but returns nil instead of waiting.
+func (t *Table[Party]) TryAcquire(p Party, n int64) (release func()) {
+	e := t.ref(p)
+	if !e.units.TryAcquire(n) {
+		t.unref(p, e)
+		return nil
+	}
+	return t.releaser(p, e, n)
+}
+
+func (t *Table[Party]) releaser(p Party, e *entry, n int64) func() {
 	return func() {
 		e.units.Release(n)
 		t.unref(p, e)
-	}, nil
+	}
 }
 
 func (t *Table[Party]) ref(p Party) *entry {
