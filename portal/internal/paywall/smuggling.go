@@ -53,10 +53,10 @@ func (c *call) routeDependsOnMethod() bool {
 }
 
 // hasMethodParameter reports whether a query, a form or a JSON text has the parameter "_method", with which Rails,
-// Laravel and Express can override the request's method. PHP also reads ".method" as that name. The frameworks' parsers
-// differ, so this function looks for the name between any of their delimiters.
+// Laravel and Express can override the request's method. PHP also reads ".method" as that name, and qs and Rack 2 read
+// "[_method]". The parsers differ, so this function looks for the name between any of their delimiters.
 func hasMethodParameter(text []byte) bool {
-	const before, after = "&;=\"' +", "=;[\"'\r\x00"
+	const before, after = "&;=\"' +[]", "=;[]\"'\r\n\x00"
 	window := uint64('&') // the last eight characters
 	for len(text) > 0 {
 		c, size := unescapeFirst(text)

@@ -20,6 +20,7 @@ func TestOrdinaryBodiesAreNotTakenForSmuggling(t *testing.T) {
 func TestMethodParameterIsFoundInEverySpelling(t *testing.T) {
 	for _, text := range []string{
 		"a=1;_method=PUT", ".method=PUT", "+_method=PUT", "_method[]=PUT", "_method%00x=PUT",
+		"[_method]=PUT", "%5B_method%5D=PUT", "]_method=PUT", "Content-Disposition: form-data; name=_method\n",
 		"Content-Disposition: form-data; name=\"_method\"\r\n", "Content-Disposition: form-data; name=_method\r\n",
 	} {
 		require.True(t, hasMethodParameter([]byte(text)), text)
