@@ -444,8 +444,8 @@ class _Depositor:
     def amount(self, s: "_Record") -> int:
         """Returns how much to deposit in a channel, which is 0 if it covers the price and half of its target."""
         _, channels, elsewhere = self.channels()
-        locked = sum(max(0, int(c["deposit"]) - int(c.get("claimed", 0)))
-                     for c in channels if c["channel"] != s["channel"])
+        others = [c for c in channels if c["channel"] != s["channel"]]
+        locked = sum(max(0, int(c["deposit"]) - int(c.get("claimed", 0))) for c in others)
         balance = int(self.ledger.ask(f"/v1/accounts/{self.account.number}")["balance"])
         unspent = max(0, s["deposit"] - s["total"])
         funds = unspent + max(0, balance - self.fee)
@@ -456,7 +456,10 @@ class _Depositor:
                            '("edgebft portal channel close")')
             raise PaymentError(f"account {self.account.number} has {balance} tokens, but the call costs {self.price} "
                                f"and the fee is {self.fee}; {remedy}")
-        target = _deposit_target(self.check_fees(0), self.price, max(s["total"], s["previous"]), funds, locked)
+        limits = _Record(self.check_fees(0))
+        if sum(int(c["deposit"]) >= limits["deposit"] for c in others) >= MAX_SETTLING:
+            limits["deposit"] = 0  # a device can also make a payer leave adopted channels, which stay open
+        target = _deposit_target(limits, self.price, max(s["total"], s["previous"]), funds, locked)
         if unspent >= max(self.price, target // 2):
             return 0
         self.check_fees(1)
@@ -1084,9 +1087,10 @@ def _restore(directory: Path, budget: _Record, boot: str) -> tuple[_Record, _Rec
 
     Returns the allowance, which has no day if the directory has no limits, and the checkpoint.
     """
+    has_checkpoint = (directory / "limits.json").exists()  # it is never written empty
     checkpoint = _Record.read(directory / "limits.json")
     a = _Record(checkpoint)
-    if not a["day"] and not budget["day"] and (checkpoint.condition != "empty" or budget.condition == "corrupt"):
+    if not a["day"] and not budget["day"] and (has_checkpoint or budget.condition == "corrupt"):
         raise PaymentError(f"the stored limits are corrupt in {directory}; set them again with "
                            '"edgebft portal spending limit --per-call N --per-day N"')
     rebooted = a.get("boot", "") != boot

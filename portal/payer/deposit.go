@@ -86,10 +86,18 @@ func (d *depositor) readHoldings(ctx context.Context) (h holdings, err error) {
 // covers the price, and holds at least half of its target.
 func (d *depositor) amount(h holdings, s spending.Seller) (uint64, error) {
 	var locked uint64
+	limits, fullChannels := d.allowance.Limits, 0
 	for _, c := range h.toPayee {
-		if direct.ID(c.ID) != s.Channel {
-			locked += c.Deposit - min(c.Deposit, c.Claimed)
+		if direct.ID(c.ID) == s.Channel {
+			continue
 		}
+		locked += c.Deposit - min(c.Deposit, c.Claimed)
+		if c.Deposit >= limits.Deposit {
+			fullChannels++
+		}
+	}
+	if fullChannels >= maxSettlingChannels { // a device can also make a payer leave adopted channels, which stay open
+		limits.Deposit = 0
 	}
 	unspent := s.Deposit - min(s.Deposit, s.Total)
 	funds := unspent + h.balance - min(h.balance, d.fee())
@@ -101,7 +109,7 @@ func (d *depositor) amount(h holdings, s spending.Seller) (uint64, error) {
 		return 0, fmt.Errorf("account %d has %d tokens, but the call costs %d and the fee is %d; %s",
 			d.account.Number, h.balance, d.price, d.fee(), remedy)
 	}
-	target := depositTarget(d.allowance.Limits, d.price, max(s.Total, s.Previous), funds, locked)
+	target := depositTarget(limits, d.price, max(s.Total, s.Previous), funds, locked)
 	if unspent >= max(d.price, target/2) {
 		return 0, nil
 	}

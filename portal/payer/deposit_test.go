@@ -62,6 +62,27 @@ func TestDeviceLocksAtMostATenthPlusACallPerChannel(t *testing.T) {
 	require.EqualValues(t, 120+6*10, locked)
 }
 
+func TestDeviceLocksAtMostEightExplicitDepositsOfAPayerWithoutFiles(t *testing.T) {
+	f := newFixture(t, func(g *market.Genesis) { g.Accounts[buyer-1].Balance = 1200 })
+	refuse := false
+	f.startMockDevice(2, func(m *mockDevice, w http.ResponseWriter, p market.Promise) {
+		refuse = !refuse
+		if refuse { // as if another machine had paid through the channel
+			m.demandPayment(w, p)
+		}
+	})
+	for range maxSettlingChannels + 2 {
+		f.payer = f.newPayer(t.TempDir())
+		f.setLimits(1000, 50)
+		f.call("/forecast", "200")
+	}
+	var locked uint64
+	for _, c := range f.channels() {
+		locked += c.Deposit
+	}
+	require.EqualValues(t, maxSettlingChannels*50+2*2, locked)
+}
+
 func TestCallsContinueDuringARefill(t *testing.T) {
 	f := newFixture(t)
 	f.setLimits(1000, 20)

@@ -75,10 +75,11 @@ class Files(Case):
             with payer._Directory(path).budget() as budget:
                 self.assertEqual((budget["perCall"], budget["perDay"]), (2, 320))
                 self.assertIn(budget["promised"], range(40, 61))
-        for name in "budget.json", "limits.json":
-            (path / name).write_text("{")
-        with self.assertRaisesRegex(payer.PaymentError, "are corrupt"), payer._Directory(path).budget():
-            pass
+        for content in b"{", b"", bytes(4096):
+            for name in "budget.json", "limits.json":
+                (path / name).write_bytes(content)
+            with self.assertRaisesRegex(payer.PaymentError, "are corrupt"), payer._Directory(path).budget():
+                pass
 
     def test_files_of_release_05_survive_a_power_cut(self) -> None:
         for language in "go", "python":
@@ -112,6 +113,14 @@ class Files(Case):
         ]:
             limits = payer._Record(deposit=explicit, perDay=1000)
             self.assertEqual(payer._deposit_target(limits, price, earned, funds, locked), want)
+
+    def test_explicit_deposit_applies_to_eight_channels(self) -> None:
+        depositor = Mock(price=2, fee=0)
+        depositor.ledger.ask.return_value = {"balance": "800"}
+        depositor.check_fees.return_value = payer._Record(deposit=50, perDay=1000)
+        for count, deposit, want in (7, 50, 50), (8, 50, 2), (8, 49, 50):
+            depositor.channels.return_value = 1, [{"channel": "01", "deposit": deposit}] * count, 0
+            self.assertEqual(payer._Depositor.amount(depositor, payer._Record()), want)
 
 
 class Replies(Case):

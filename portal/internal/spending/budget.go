@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"sync"
 	"time"
 
@@ -128,13 +129,14 @@ func (b *Budget) load() (a, checkpoint Allowance, err error) {
 // restore combines the checkpoint with a budget file that is missing, corrupt, from an earlier boot or from release 0.5.
 // The result has no Day if the directory has no limits.
 func restore(d Dir, budget *Record[Allowance], boot string) (a, checkpoint Allowance, err error) {
+	_, errStat := os.Stat(d.path(checkpointName)) // a checkpoint is never written empty
 	var stored Record[Allowance]
 	if err := stored.read(d.path(checkpointName)); err != nil {
 		return a, checkpoint, err
 	}
 	a, checkpoint = stored.Value, stored.Value
 	newer := budget.Value
-	if a.Day == "" && newer.Day == "" && (stored.condition != empty || budget.condition == corrupt) {
+	if a.Day == "" && newer.Day == "" && (errStat == nil || budget.condition == corrupt) {
 		return a, checkpoint, fmt.Errorf(`%w in %s; set them again with "edgebft portal spending limit `+
 			`--per-call N --per-day N"`, errLimitsLost, d)
 	}

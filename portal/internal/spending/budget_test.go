@@ -144,6 +144,18 @@ func TestUnreadableBudgetIsNotReset(t *testing.T) {
 	}
 }
 
+func TestErasedFilesDoNotRestoreTheInitialLimits(t *testing.T) {
+	for _, size := range []int{0, recordBytes} {
+		b := Budget{Dir: Dir(t.TempDir())}
+		for _, name := range []string{budgetName, checkpointName} {
+			require.NoError(t, os.WriteFile(b.Dir.path(name), make([]byte, size), 0o600))
+		}
+		_, err := b.Update(t.Context(), nil)
+		require.ErrorIs(t, err, errLimitsLost)
+		require.NoError(t, b.SetLimits(t.Context(), testLimits))
+	}
+}
+
 func TestLimitsOfAReadOnlyDirectoryApplyToItsSubstitute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own := &Budget{Dir: Dir(t.TempDir())}
