@@ -31,18 +31,27 @@ type arrival struct {
 	// lines and ageMS apply to frames. lines is 0 for an invalid image.
 	lines uint16
 	ageMS uint64
+	// freeRunning is set for a camera that is watched continuously, so that its frames show its uptime.
+	freeRunning bool
 }
 
 // defect returns how an arrival misses a service's terms, or "".
 func (x *arrival) defect(s *service) string {
+	reason := x.imageDefect(s, 1)
+	if reason == "" && x.wait.length() > maxGapMS(s.IntervalMS) {
+		return "the source delivers only after " + formatPeriod(x.wait.length())
+	}
+	return reason
+}
+
+// imageDefect returns a reason if a frame is too small, or has used more than 1/margin of the tolerated delay.
+func (x *arrival) imageDefect(s *service, margin uint64) string {
 	switch {
 	case x.lines < s.Resolution:
 		return fmt.Sprintf("the camera delivers %dp, not %dp", x.lines, s.Resolution)
-	case s.DelayMS != 0 && x.ageMS > uint64(s.DelayMS):
+	case s.DelayMS != 0 && x.ageMS > uint64(s.DelayMS)/margin:
 		return fmt.Sprintf("the camera's frames are already %s old, and the required delay is %s",
 			formatPeriod(x.ageMS), formatPeriod(uint64(s.DelayMS)))
-	case x.wait.length() > maxGapMS(s.IntervalMS):
-		return "the source delivers only after " + formatPeriod(x.wait.length())
 	}
 	return ""
 }
@@ -123,12 +132,19 @@ func (s *service) requiredUptimeBps() uint16 {
 	return s.UptimeBps
 }
 
-// irregularity returns a reason if the waits above limitMS cause more than 1/margin of the tolerated downtime, and the
-// number of those waits. The caller holds the lock.
+// irregularity returns a reason if the waits above limitMS and the defective frames cause more than 1/margin of the
+// tolerated downtime, and the number of those arrivals. The caller holds the lock.
 func (a *arrivalLog) irregularity(s *service, limitMS, margin uint64) (reason string, misses int) {
 	var down, longest uint64
-	for _, x := range a.arrivals {
-		if wait := x.wait.length(); wait > limitMS {
+	var defective *arrival
+	for i := range a.arrivals {
+		x := &a.arrivals[i]
+		switch wait := x.wait.length(); {
+		case x.freeRunning && x.imageDefect(s, margin) != "":
+			down += wait
+			defective = x
+			misses++
+		case wait > limitMS:
 			down += wait - s.IntervalMS
 			longest = max(longest, wait)
 			misses++
@@ -138,7 +154,12 @@ func (a *arrivalLog) irregularity(s *service, limitMS, margin uint64) (reason st
 		return "", 0
 	}
 	observed := span{a.arrivals[0].wait[0], a.arrivals[len(a.arrivals)-1].wait[1]}.length()
-	if margin*down*fullQualityBps > observed*uint64(fullQualityBps-s.requiredUptimeBps()) {
+	switch {
+	case margin*down*fullQualityBps <= observed*uint64(fullQualityBps-s.requiredUptimeBps()):
+	case longest == 0:
+		reason = fmt.Sprintf("too often for an uptime of %s, %s", formatPercent(s.requiredUptimeBps()),
+			defective.imageDefect(s, margin))
+	default:
 		reason = fmt.Sprintf("the source does not keep the required interval reliably enough for an uptime of %s: "+
 			"its data was up to %s apart", formatPercent(s.requiredUptimeBps()), formatPeriod(longest))
 	}

@@ -102,9 +102,10 @@ func (c *captureSchedule) needsCapture() bool {
 }
 
 // recordFrame adds a captured frame to the camera's measurements.
-func (w *provider) recordFrame(img []byte, captured uint64) {
+func (w *provider) recordFrame(img []byte, captured uint64, freeRunning bool) {
 	h, _ := frameimage.ReadHeader(img) // an invalid image has 0 lines
-	w.sourceArrivals.add(arrival{lines: h.Lines, ageMS: span{captured, w.ledgerTimeNow()}.length()})
+	ageMS := span{captured, w.ledgerTimeNow()}.length()
+	w.sourceArrivals.add(arrival{lines: h.Lines, ageMS: ageMS, freeRunning: freeRunning})
 }
 
 // sendFrames measures the camera, and publishes each new frame for all services that are due for a frame, until ctx
@@ -138,7 +139,7 @@ func (w *provider) sendFrames(ctx context.Context, publish func(topic string, pa
 		if failing {
 			return nil
 		}
-		w.recordFrame(img, captured)
+		w.recordFrame(img, captured, schedule.freeRunning)
 		schedule.capturesLeft--
 		for _, id := range w.servicesNeedingFrame(sent, time.Now()) { // more services may have become due during the capture
 			sent[id] = time.Now()

@@ -99,6 +99,29 @@ func TestProviderLeavesAServiceThatItsCameraKeepsMissing(t *testing.T) {
 	}
 }
 
+func TestOccasionalDefectiveFramesCountAsDowntime(t *testing.T) {
+	terms := &service{IntervalMS: 2000, UptimeBps: 9900, Resolution: 240, DelayMS: 500}
+	for name, c := range map[string]struct {
+		frame  arrival
+		leaves bool
+	}{
+		"old":        {arrival{lines: 240, ageMS: 900, freeRunning: true}, true},
+		"small":      {arrival{lines: 8, freeRunning: true}, true},
+		"almost old": {arrival{lines: 240, ageMS: 490, freeRunning: true}, false},
+	} {
+		camera := scriptSource(new(arrivalLog))
+		for range missesBeforeLeaving {
+			camera.deliver(1, 500, c.frame)
+			camera.deliver(9, 500, goodFrame)
+		}
+		require.Contains(t, camera.declineReason(terms), "too often", name)
+		require.NotEmpty(t, camera.leaveReason(terms, false), name)
+		require.Equal(t, c.leaves, camera.leaveReason(terms, true) != "", name)
+		camera.deliver(600, 500, goodFrame)
+		require.Empty(t, camera.declineReason(terms), name)
+	}
+}
+
 func TestSilenceCountsOnlyWhileTheProviderIsConnected(t *testing.T) {
 	sensor, terms := scriptSource(new(arrivalLog)), &service{IntervalMS: 1000}
 	sensor.setConnected(false)
@@ -230,6 +253,7 @@ func TestIdleProviderWatchesAFileCameraContinuously(t *testing.T) {
 		require.Contains(t, w.sourceArrivals.declineReason(&service{IntervalMS: 500, UptimeBps: 9900}), "apart")
 		require.Empty(t, w.sourceArrivals.declineReason(&service{IntervalMS: 2000, UptimeBps: 9900, Resolution: 9}))
 		require.GreaterOrEqual(t, len(w.sourceArrivals.arrivals), 9)
+		require.True(t, w.sourceArrivals.arrivals[0].freeRunning)
 	})
 }
 
