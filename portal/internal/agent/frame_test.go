@@ -28,11 +28,12 @@ func testFrame(t *testing.T, lines uint16) []byte {
 
 // inspectFrame decodes and classifies a frame, as a verifier does.
 func inspectFrame(f *feed.Frame, minLines, maxDelay uint16) Findings {
-	p := &pendingProbe{probeResult{frame: f}, make(chan struct{})}
+	j := newDecodeJob(nil)
 	if f != nil {
-		newFrameInspector().inspect(context.Background(), new(frameimage.Decoder), p)
+		j.image = f.Image
+		j.run(context.Background(), new(frameimage.Decoder))
 	}
-	return classifyFrame(f, p.image, minLines, maxDelay)
+	return classifyFrame(f, j.facts, minLines, maxDelay)
 }
 
 func TestInspectFrame(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"slices"
+	"sync"
 
 	"github.com/edgebft/edgebft/portal/internal/frameimage"
 )
@@ -19,7 +20,7 @@ const maxPendingProbes = 4
 // pendingProbe is a probe whose frame is being decoded.
 type pendingProbe struct {
 	probeResult
-	decoded chan struct{} // closed once probeResult.image is set
+	job *decodeJob
 }
 
 // imageFacts is what a verifier derives from an image.
@@ -29,18 +30,37 @@ type imageFacts struct {
 	digest hash
 }
 
-// frameInspector decodes the probed frames of one stream, in order.
+// decodeJob is the decoding of one image.
+type decodeJob struct {
+	image []byte
+	facts imageFacts
+	done  chan struct{} // closed once facts is set
+}
+
+func newDecodeJob(image []byte) *decodeJob {
+	return &decodeJob{image: image, done: make(chan struct{})}
+}
+
+func (j *decodeJob) run(ctx context.Context, d *frameimage.Decoder) {
+	lines, err := d.Resolution(ctx, j.image)
+	if ctx.Err() != nil { // the error does not mean that the image is invalid
+		return
+	}
+	j.facts = imageFacts{err == nil, lines, sha256.Sum256(j.image)}
+	close(j.done)
+}
+
+// frameInspector decodes the probed frames of one stream.
 type frameInspector struct {
-	queue chan *pendingProbe
-	// pending holds the probes that are not recorded yet. Only the verifier's loop uses it.
-	pending []*pendingProbe
-	// lastFacts caches the result for lastImage, because consecutive probes often find the same frame.
-	lastImage []byte
-	lastFacts imageFacts
+	queue chan *decodeJob
+	// Only the verifier's loop uses these fields. pending holds the probes that are not recorded yet. Consecutive probes
+	// often find the same frame, and then share lastJob.
+	pending []pendingProbe
+	lastJob *decodeJob
 }
 
 func newFrameInspector() *frameInspector {
-	return &frameInspector{queue: make(chan *pendingProbe, maxPendingProbes)}
+	return &frameInspector{queue: make(chan *decodeJob, maxPendingProbes)}
 }
 
 // submit queues a probe's frame for decoding. It returns false if the queue is full.
@@ -48,47 +68,43 @@ func (in *frameInspector) submit(r probeResult) bool {
 	if len(in.pending) == maxPendingProbes {
 		return false
 	}
-	p := &pendingProbe{r, make(chan struct{})}
-	in.pending = append(in.pending, p)
-	in.queue <- p
+	if in.lastJob == nil || !slices.Equal(r.frame.Image, in.lastJob.image) {
+		in.lastJob = newDecodeJob(r.frame.Image)
+		in.queue <- in.lastJob
+	}
+	in.pending = append(in.pending, pendingProbe{r, in.lastJob})
 	return true
 }
 
-// run decodes the submitted frames until ctx ends.
+// run decodes the submitted frames until ctx ends. They all wait at the decoder at once. If they came one by one, the
+// decoder would admit another stream's expensive image between any two of them.
 func (in *frameInspector) run(ctx context.Context, d *frameimage.Decoder) {
+	var jobs sync.WaitGroup
+	defer jobs.Wait()
 	for {
 		select {
-		case p := <-in.queue:
-			in.inspect(ctx, d, p)
+		case j := <-in.queue:
+			jobs.Go(func() { j.run(ctx, d) })
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-func (in *frameInspector) inspect(ctx context.Context, d *frameimage.Decoder, p *pendingProbe) {
-	if img := p.frame.Image; !slices.Equal(img, in.lastImage) {
-		lines, err := d.Resolution(ctx, img)
-		if ctx.Err() != nil { // the error does not mean that the image is invalid
-			return
-		}
-		in.lastImage, in.lastFacts = img, imageFacts{err == nil, lines, sha256.Sum256(img)}
-	}
-	p.image = in.lastFacts
-	close(p.decoded)
-}
-
-// takeDecoded removes and returns the probes whose frames are decoded.
+// takeDecoded removes and returns the probes whose frames are decoded. It keeps their order, so that a provider cannot
+// choose by the cost of its images which probes count.
 func (in *frameInspector) takeDecoded() (results []probeResult) {
-	in.pending = slices.DeleteFunc(in.pending, func(p *pendingProbe) bool {
+	for len(in.pending) > 0 {
+		p := in.pending[0]
 		select {
-		case <-p.decoded:
-			results = append(results, p.probeResult)
-			return true
+		case <-p.job.done:
 		default:
-			return false
+			return results
 		}
-	})
+		p.image = p.job.facts
+		results = append(results, p.probeResult)
+		in.pending = slices.Delete(in.pending, 0, 1)
+	}
 	return results
 }
 

@@ -4,8 +4,10 @@ package agent
 
 import (
 	"bytes"
+	"context"
 	"net"
 	"net/url"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -15,6 +17,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/portal/internal/frameimage"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -65,6 +68,40 @@ func TestVerifierDecodesInTheBackground(t *testing.T) {
 		require.NoError(t, w.step(t.Context()))
 		return len(w.observations.list) > 0 && w.observations.list[0].Total.Good > 0
 	})
+}
+
+// The decoder can prefer only images that wait for it, so no job may wait for an earlier job of its stream.
+func TestInspectorRunsAllJobsAtOnceAndKeepsTheirOrder(t *testing.T) {
+	images := [][]byte{testFrame(t, 9), testFrame(t, 18)}
+	synctest.Test(t, func(t *testing.T) {
+		in := newFrameInspector()
+		for _, img := range images {
+			require.True(t, in.submit(probeResult{frame: &feed.Frame{Image: img}}))
+		}
+		ctx := &stallingContext{Context: t.Context(), resume: make(chan struct{})}
+		go in.run(ctx, new(frameimage.Decoder))
+		synctest.Wait()
+		stalled := ctx.stalled.Load()
+		close(ctx.resume)
+		synctest.Wait()
+		require.EqualValues(t, len(images), stalled)
+		results := in.takeDecoded()
+		require.Len(t, results, len(images))
+		require.Less(t, results[0].image.lines, results[1].image.lines)
+	})
+}
+
+// stallingContext stops each decodeJob before it completes, until resume is closed.
+type stallingContext struct {
+	context.Context
+	stalled atomic.Int32
+	resume  chan struct{}
+}
+
+func (c *stallingContext) Err() error {
+	c.stalled.Add(1)
+	<-c.resume
+	return c.Context.Err()
 }
 
 func TestClientSkipsAFloodOfFrames(t *testing.T) {

@@ -147,7 +147,7 @@ func (s *cameraFixture) deliver(w *verifier, f feed.Frame) {
 func (w *verifier) finishProbes() {
 	for _, a := range w.assignments {
 		for a.stream != nil && len(a.inspector.queue) > 0 {
-			a.inspector.inspect(context.Background(), &w.decoder, <-a.inspector.queue)
+			(<-a.inspector.queue).run(context.Background(), &w.decoder)
 		}
 	}
 	w.recordDecodedProbes()
