@@ -1168,6 +1168,8 @@ class _Directory:
             a, checkpoint = _Record(stored), _Record(stored)
             if stored.condition != "intact" or stored["boot"] != self.boot:
                 a, checkpoint = _restore(self.path, stored, self.boot)
+            elif not (self.path / "limits.json").exists():
+                checkpoint = _Record()  # store recreates the file
             if self.inherited["day"]:
                 a.update(_limits(self.inherited) if a["day"] else self.inherited)
             elif not a["day"]:

@@ -81,6 +81,14 @@ class Files(Case):
             with self.assertRaisesRegex(payer.PaymentError, "are corrupt"), payer._Directory(path).budget():
                 pass
 
+    def test_deleted_checkpoint_is_recreated(self) -> None:
+        path = self.limited(40)
+        for name in "limits.json", "budget.json":
+            (path / name).unlink()
+            with payer._Directory(path).budget() as budget:
+                self.assertEqual((budget["perCall"], budget["perDay"]), (2, 320))
+                self.assertGreaterEqual(budget["promised"], 40)
+
     def test_files_of_release_05_survive_a_power_cut(self) -> None:
         for language in "go", "python":
             path = shutil.copytree("internal/spending/testdata/0.5/" + language, self.new_path(), dirs_exist_ok=True)

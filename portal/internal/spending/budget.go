@@ -113,6 +113,8 @@ func (b *Budget) load() (a, checkpoint Allowance, err error) {
 	a, checkpoint = b.record.Value, b.record.Value
 	if b.record.condition != intact || a.Boot != b.boot {
 		a, checkpoint, err = restore(b.Dir, &b.record, b.boot)
+	} else if !b.Dir.hasCheckpoint() {
+		checkpoint = Allowance{} // store recreates the file
 	}
 	switch {
 	case b.inherited.Day != "" && a.Day == "":
@@ -126,17 +128,22 @@ func (b *Budget) load() (a, checkpoint Allowance, err error) {
 	return a, checkpoint, err
 }
 
+func (d Dir) hasCheckpoint() bool {
+	_, err := os.Stat(d.path(checkpointName))
+	return err == nil
+}
+
 // restore combines the checkpoint with a budget file that is missing, corrupt, from an earlier boot or from release 0.5.
 // The result has no Day if the directory has no limits.
 func restore(d Dir, budget *Record[Allowance], boot string) (a, checkpoint Allowance, err error) {
-	_, errStat := os.Stat(d.path(checkpointName)) // a checkpoint is never written empty
+	hasCheckpoint := d.hasCheckpoint() // a checkpoint is never written empty
 	var stored Record[Allowance]
 	if err := stored.read(d.path(checkpointName)); err != nil {
 		return a, checkpoint, err
 	}
 	a, checkpoint = stored.Value, stored.Value
 	newer := budget.Value
-	if a.Day == "" && newer.Day == "" && (errStat == nil || budget.condition == corrupt) {
+	if a.Day == "" && newer.Day == "" && (hasCheckpoint || budget.condition == corrupt) {
 		return a, checkpoint, fmt.Errorf(`%w in %s; set them again with "edgebft portal spending limit `+
 			`--per-call N --per-day N"`, errLimitsLost, d)
 	}

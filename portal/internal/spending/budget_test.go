@@ -156,6 +156,20 @@ func TestErasedFilesDoNotRestoreTheInitialLimits(t *testing.T) {
 	}
 }
 
+func TestDeletedCheckpointIsRecreated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := budgetInBoot(Dir(t.TempDir()), "first")
+		require.NoError(t, b.SetLimits(t.Context(), testLimits))
+		take(t, b, 40)
+		for _, name := range []string{checkpointName, budgetName} {
+			require.NoError(t, os.Remove(b.Dir.path(name)))
+			a := current(t, b)
+			require.Equal(t, testLimits, a.Limits, name)
+			require.GreaterOrEqual(t, a.Promised, uint64(40), name)
+		}
+	})
+}
+
 func TestLimitsOfAReadOnlyDirectoryApplyToItsSubstitute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own := &Budget{Dir: Dir(t.TempDir())}
