@@ -95,16 +95,28 @@ func isPayable(ch *client.Channel, owner uint64) bool {
 	return ch.State == "open" && cmp.Or(ch.Owner, owner) == owner
 }
 
-// bestChannelTo returns the payer's best channel to the payee, or nil if there is none. It prefers a channel that
-// satisfies isPayable, then any open channel, then a channel that is settling.
+// bestChannelTo returns the payer's channel to the payee with the highest channelRank, or nil if there is none.
 func bestChannelTo(ctx context.Context, payer *client.Account, payee, owner uint64) (found *client.Channel, err error) {
 	list, err := payer.Channels(ctx)
 	for _, ch := range list {
-		if ch.Payee == payee && (found == nil || found.State != "open" || !isPayable(found, owner) && isPayable(ch, owner)) {
+		if ch.Payee == payee && (found == nil || channelRank(ch, owner) > channelRank(found, owner)) {
 			found = ch
 		}
 	}
 	return found, err
+}
+
+// channelRank ranks a channel for readings above a channel for calls, which has no price that limits a reading.
+func channelRank(ch *client.Channel, owner uint64) int {
+	switch {
+	case ch.State != "open":
+		return 0
+	case !isPayable(ch, owner):
+		return 1
+	case ch.Price == 0:
+		return 2
+	}
+	return 3
 }
 
 // findChannel returns the user's channel, given the ID of the channel or of the device that it pays.
