@@ -50,7 +50,7 @@ func TestChannelInPython(t *testing.T) {
 	out := python.Run(t, []string{"cryptography"}, `
 import sys
 sys.path.insert(0, "../python")
-from marketplace import Portal
+from marketplace import Portal, Refused
 
 def refusal(act):
     try:
@@ -73,8 +73,17 @@ assert "raise max_price" in refusal(resumed.pay)
 ask = bob.portal.ask
 bob.portal.ask = lambda *a, **k: {**ask(*a, **k), "cum": "20"}
 assert "does not match" in refusal(first.last)
+
+def keep_and_refuse(path, body=None, **options):
+    reply = ask(path, body, **options)
+    if body and b'"cum": "0"' not in body:
+        raise Refused({"status": 402, "title": "Payment Required", "detail": "the price has changed"})
+    return reply
+
+bob.portal.ask = keep_and_refuse
+assert first.pay().cum == 10
 bob.portal.ask = ask
-print(first.pay().count, first.close()["paid"], bob.channels())
+print(first.last().count, first.close()["paid"], bob.channels())
 print(bob.open_channel(device, 7).close()["state"])  # not worth the device's fee
 `, g.url, fmt.Sprintf("%x", [32]byte(w.seeds["bob"])), fmt.Sprintf("%x", device))
 	require.Equal(t, "2 4 6 8\n5 10 []\nsettling\n", out)
@@ -130,4 +139,24 @@ func TestChannelInBrowser(t *testing.T) {
 	b.Click("[name=accept]:not([hidden])")
 	b.Click("[name=one]")
 	b.Wait("[data-field=left]", "9 tokens")
+
+	// A device keeps each promise, but refuses it and changes its price. The result is the largest promise.
+	require.Equal(t, "2", b.Eval(`const { Payer } = await import('/static/payer.js');
+		const { hex } = await import('/static/keys.js');
+		const keys = await crypto.subtle.generateKey('Ed25519', true, ['sign', 'verify']);
+		const wallet = { sign: keys.privateKey, publicKey: hex(await crypto.subtle.exportKey('raw', keys.publicKey)) };
+		const payer = new Payer(wallet, 1, { channel: '00'.repeat(16), deposit: '100' }, '2');
+		const original = window.fetch;
+		let kept, refusals = 0;
+		window.fetch = async (path, options) => {
+			if (!String(path).includes(payer.path)) return original(path, options);
+			const promise = JSON.parse(options.body);
+			if (!kept || Number(promise.cum) > Number(kept.cum)) kept = promise;
+			if (promise.cum === '0') return Response.json({ ...kept, count: '0', price: String(2 - refusals % 2) });
+			refusals++;
+			return Response.json({ status: 402, detail: 'the price has changed' }, { status: 402 });
+		};
+		await payer.resume();
+		await payer.pay().catch(() => {});
+		return kept.cum`))
 }

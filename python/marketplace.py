@@ -784,11 +784,14 @@ class Channel:
     def pay(self, timeout: float = 60) -> Sale:
         """Buys one new reading, retrying for timeout seconds. Neither a retry nor a call after an error pays twice."""
         deadline = time.monotonic() + timeout
+        signed: set[int] = set()  # a device may refuse a promise and still keep it
+        before = None
         while True:
             try:
                 cum = self._next()
-                before, sale = self._last, self._promise(cum)
-                if sale.cum == cum:  # otherwise another process is ahead
+                signed.add(cum)
+                before, sale = self._last or before, self._promise(cum)
+                if sale.cum and sale.cum in signed:  # otherwise the reply has only the current total
                     if not sale.count or before and (sale.count, sale.time) == (before.count, before.time):
                         raise ValueError("the device used the promise for a call on the same channel; buy again")
                     return sale
@@ -819,7 +822,9 @@ class Channel:
         return self.record()
 
     def _next(self) -> int:
-        last = self._last or self.last()
+        last = self._last
+        if last is None:
+            return 0  # fetches the total and the price
         if last.price > self.max_price:
             self._last = None
             raise ValueError(f"a reading costs {last.price}; raise max_price ({self.max_price}) or close the channel")

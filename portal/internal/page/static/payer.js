@@ -49,6 +49,7 @@ export class Payer {
   // pay buys one reading. After an error, the next call repeats the same promise.
   async pay() {
     if (this.priceRose) await this.resume(); // it may have fallen again
+    const signed = new Set(); // a device may refuse a promise and still keep it
     for (;;) {
       const price = BigInt(this.last.price);
       const cum = BigInt(this.last.cum) + price;
@@ -59,15 +60,15 @@ export class Payer {
       if (cum > BigInt(this.record.deposit)) {
         throw new Problem('The deposit is spent. Close this channel and open a new one.');
       }
-      try {
-        const before = this.last;
-        const sale = await this.#promise(cum);
-        if (BigInt(sale.cum) !== cum) continue;
-        if (BigInt(sale.count) > 0n && (sale.count !== before.count || sale.time !== before.time)) return sale;
-        throw new Problem('The device used the promise for a call on the same channel. Buy the reading again.');
-      } catch (e) {
+      signed.add(cum);
+      const before = this.last;
+      const sale = await this.#promise(cum).catch(async e => {
         if (e.status !== 402 || BigInt((await this.resume()).price) === price) throw e;
-      }
+        return this.last;
+      });
+      if (!signed.has(BigInt(sale.cum))) continue;
+      if (BigInt(sale.count) > 0n && (sale.count !== before.count || sale.time !== before.time)) return sale;
+      throw new Problem('The device used the promise for a call on the same channel. Buy the reading again.');
     }
   }
 
