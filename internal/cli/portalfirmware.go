@@ -174,7 +174,9 @@ command refuses any other release. KEY is the device's private key file. The dev
 		}
 		running := installed
 		if !cmd.Flags().Changed("installed") {
-			running = readVersionFile(args[1])
+			if running, err = readVersionFile(args[1]); err != nil {
+				return err
+			}
 		}
 		r, err := d.Confirm(ctx, key, args[1], running)
 		if err != nil {
@@ -187,16 +189,24 @@ command refuses any other release. KEY is the device's private key file. The dev
 	})
 }
 
-// readVersionFile returns the number in the file "version" in the image's directory, or nil if there is none. The update
-// script of release 0.5 stores the running version there, and calls "confirm" without it even after a failed install.
-func readVersionFile(image string) *uint32 {
+// readVersionFile returns the number in the file "version" in the image's directory, or nil if there is no such file.
+// The update script of release 0.5 stores the running version there, and calls "confirm" without it even after a failed
+// install.
+func readVersionFile(image string) (*uint32, error) {
 	const maxBytes = 64
-	text, _ := bounded.ReadFile(filepath.Join(filepath.Dir(image), "version"), maxBytes)
+	path := filepath.Join(filepath.Dir(image), "version")
+	text, err := bounded.ReadFile(path, maxBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, usageError{fmt.Errorf("cannot read the running version: %w; pass it as --installed", err)}
+	}
 	version, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 32)
 	if err != nil {
-		return nil
+		return nil, usageError{fmt.Errorf("%s holds no version number: pass the running version as --installed", path)}
 	}
-	return new(uint32(version))
+	return new(uint32(version)), nil
 }
 
 func portalFirmwareShow(c *common) *cobra.Command {

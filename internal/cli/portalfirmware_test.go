@@ -56,6 +56,10 @@ func TestFirmwareAndFeatureManual(t *testing.T) {
 	run(exit.Usage, calls[5]+" --installed 0", "the device runs version 0")
 	const releasedConfirm = "firmware confirm plug.key update.bin"
 	run(exit.OK, releasedConfirm, "pass --installed")
+	for _, damaged := range []string{"", "\x00\x00", strings.Repeat("1", 100)} {
+		require.NoError(t, os.WriteFile(filepath.Join(x.dir, "version"), []byte(damaged), 0o600))
+		run(exit.Usage, releasedConfirm, "as --installed")
+	}
 	for running, code := range map[string]int{"0\n": exit.Usage, "1\n": exit.OK} {
 		require.NoError(t, os.WriteFile(filepath.Join(x.dir, "version"), []byte(running), 0o600))
 		run(code, releasedConfirm, "version 1")
