@@ -44,6 +44,8 @@ func (w *provider) unableAuditorReason(ctx context.Context, s *service) (string,
 		return "", err
 	case !slices.Contains(auditor.Roles, "auditor"):
 		return fmt.Sprintf("the service's auditor, account %d, lacks the role auditor", s.Auditor), nil
+	case auditor.Balance < uint64(w.account.Fee()):
+		return fmt.Sprintf("the service's auditor, account %d, cannot pay the fee of a report", s.Auditor), nil
 	case s.mechanism() == market.TEE && !slices.Contains(auditor.Roles, "teeBroker"):
 		return "this auditor lacks the role tee_broker, so it may be unable to attest" + trustAuditorRemedy, nil
 	}

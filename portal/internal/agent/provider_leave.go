@@ -20,7 +20,7 @@ func (w *provider) leaveIfUnfit(ctx context.Context, s *service, offers map[id]o
 		// Before rules version 7, a withdrawn offer cannot be renewed.
 		reason = a.leaveReason(s, s.Active == w.account.Number || !s.postedSinceVersion7())
 	}
-	if reason == "" && s.State == "open" {
+	if reason == "" && s.Active != w.account.Number {
 		reason, err = w.auditorDeclineReason(ctx, s, offers)
 	}
 	if reason == "" || err != nil {
@@ -29,6 +29,8 @@ func (w *provider) leaveIfUnfit(ctx context.Context, s *service, offers map[id]o
 	w.leftAsUnfit[s.Service] = true
 	log := w.loggerWithTerms(s)
 	if _, err := w.account.Send(ctx, &market.ServiceNotice{Service: market.ID(s.Service)}); err != nil {
+		// Other rejections, such as for an unpaid fee, are temporary and cost nothing, so the next refresh tries again.
+		w.leftAsUnfit[s.Service] = rejectedWith(err, market.ErrWindow, market.ErrWrongParty)
 		return false, logRejection(log, "cannot give notice, although "+reason, err)
 	}
 	log.Warn("gave notice: " + reason)

@@ -178,8 +178,11 @@ func (w *provider) makeOffer(ctx context.Context, s *service, list []service, of
 			// risk is the stake that this offer newly puts at risk. It can exceed the newly locked stake, because stake that
 			// is still locked from the earlier offer may be put at risk again.
 			risk := p.Stake + o.Lost - o.stakeLostOrAtRisk()
-			funds := self.FreeStake + self.Balance + risk - more
-			if reason = w.stakeLimitDeclineReason(offers, risk, funds); reason != "" && err == nil {
+			reserve := w.feeReserve(offers)
+			funds := self.FreeStake + self.Balance - min(self.Balance, reserve) + risk - more
+			if self.Balance < reserve {
+				reason = feeShortage(reserve, self.Balance)
+			} else if reason = w.stakeLimitDeclineReason(offers, risk, funds); reason != "" && err == nil {
 				sent, err = w.withdrawWaitingOffer(ctx, s, list, offers, risk, funds)
 			}
 		}

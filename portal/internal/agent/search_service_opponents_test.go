@@ -105,7 +105,7 @@ func (g *serviceOpponents) drawTerms() market.ServicePost {
 func (g *serviceOpponents) send(sender uint64, p market.Payload) {
 	w := market.Wallet{
 		Scheme: noSignatureScheme{}, Chain: g.genesis.Chain, Account: sender, Nonce: g.nonces[sender],
-		ValidUntil: market.Forever,
+		ValidUntil: market.Forever, Fee: g.provider.account.Fee(),
 	}
 	op, err := w.Tx(p)
 	require.NoError(g, err)

@@ -142,6 +142,22 @@ func (p *Provider) stakeLimitDeclineReason(offers map[id]offer, more, funds uint
 	return ""
 }
 
+// feeReserve returns the balance that a new offer must not use as stake. It pays the fees of the deposit, of the offer,
+// and of a notice for each offer. A provider that cannot give notice is slashed when its source fails.
+func (w *provider) feeReserve(offers map[id]offer) uint64 {
+	transactions := uint64(3)
+	for _, o := range offers {
+		if o.State != "leaving" {
+			transactions++
+		}
+	}
+	return transactions * uint64(w.account.Fee())
+}
+
+func feeShortage(need, balance uint64) string {
+	return fmt.Sprintf("the transaction fees need a balance of %d, and the account has %d", need, balance)
+}
+
 // stakeLostOrAtRisk returns the stake that an offer has lost or can still lose.
 func (o *offer) stakeLostOrAtRisk() uint64 {
 	if o.Penalised {

@@ -179,6 +179,11 @@ func (w *verifier) enrol(ctx context.Context, s *service, chosen []service) (rea
 	if err != nil {
 		return "", err
 	}
+	// A voter that cannot pay for its transactions loses stake. After the enrolment, each service needs a commitment, a
+	// reveal, the counting of the votes, and the departure.
+	if need := uint64(w.account.Fee()) * (1 + 4*votes); self.Balance < need {
+		return feeShortage(need, self.Balance), nil
+	}
 	if need := saturatingMul(stake, votes+1); self.FreeStake < need {
 		return fmt.Sprintf(`the bond and the votes need %d of free stake; run "portal stake deposit"`, need),
 			w.leaveLeastUrgentService(ctx, s, chosen)
