@@ -113,6 +113,21 @@ func fetchDescribedBroker(ctx context.Context, c *client.Client, source market.I
 	return parseBroker(td, source)
 }
 
+// checkBroker returns an error if a device's description names no valid broker. Unlike the polls of followBroker, it
+// runs only once, so it retries the download.
+func (p *party) checkBroker(ctx context.Context, source market.ID, description hash) error {
+	td, err := fetchDescription(ctx, p.client, description)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errNoDescription, err)
+	}
+	at, err := parseBroker(td, source)
+	if err != nil {
+		return err
+	}
+	_, err = brokerURL(p.ownBrokers.locate(at).address)
+	return err
+}
+
 // followBroker passes a device's broker to the callback "use", and restarts that callback whenever the broker changes,
 // until ctx ends. All parties of a service use followBroker, so that they connect to the same broker. While a new
 // description is missing or invalid, the previous broker stays in use. onPoll, if set, receives the result of each

@@ -166,10 +166,7 @@ func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, ro
 	}
 	// Check the broker only if a role was given. A voter must be able to reveal votes and abstain without a broker.
 	if err == nil && role != "" {
-		var at brokerInfo
-		if at, err = fetchDescribedBroker(ctx, p.client, id, d.TDHash); err == nil {
-			_, err = brokerURL(p.ownBrokers.locate(at).address)
-		}
+		err = p.checkBroker(ctx, id, d.TDHash)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("device %x: %w", id, err)
