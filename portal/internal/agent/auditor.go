@@ -313,6 +313,7 @@ func (w *auditor) reportEndedEpochs(ctx context.Context, list []service, applied
 			if err := w.saveTally(); err != nil {
 				return err
 			}
+			refresh = true // the portal may be refusing the event stream
 		case <-ctx.Done():
 			return nil
 		}

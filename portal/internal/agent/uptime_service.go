@@ -21,6 +21,8 @@ type serviceTally struct {
 	// maxGapMS ends a sequence.
 	Runs      []span     `json:"runs"`
 	Handovers []handover `json:"handovers"`
+	// Since is when the auditor learned of the service. Runs lacks earlier readings, so the time before is unobserved.
+	Since uint64 `json:"since,omitempty"`
 }
 
 // handover records when a provider became the active provider of a service.
@@ -37,7 +39,7 @@ func (t *tally) trackServices(list []service, now uint64) {
 	for i := range list {
 		s := &list[i]
 		key := fmt.Sprintf("%x", s.Service)
-		x := cmp.Or(t.Services[key], &serviceTally{IntervalMS: s.IntervalMS})
+		x := cmp.Or(t.Services[key], &serviceTally{IntervalMS: s.IntervalMS, Since: now})
 		tracked[key] = x
 		known := func(h handover) bool { return h.Provider == s.Active && h.Epoch == s.LastSwitch }
 		if s.Active != 0 && !slices.ContainsFunc(x.Handovers, known) {
@@ -87,7 +89,7 @@ func (t *tally) measureUptimeSince(s *service, x *serviceTally, start uint64) (u
 		up, watched = t.uptime(from, to)
 	} else {
 		for _, w := range t.Watched {
-			down, observed := x.downtime(span{max(w[0], start), min(w[1], to)}, from, t.Stalls)
+			down, observed := x.downtime(span{max(w[0], start, x.Since), min(w[1], to)}, from, t.Stalls)
 			up, watched = up+observed-down, watched+observed
 		}
 	}
