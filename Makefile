@@ -18,7 +18,7 @@ build: ## build the lab tool into bin/
 # The daemon serves HTTP only without TLS, so it never negotiates HTTP/2, which nethttpomithttp2 leaves out.
 # It is also smaller without inlining in the packages that read its configuration, build its initial state and
 # serve its metrics.
-SETUP_PACKAGES = go.yaml.in/yaml/v3 ./experiments/scenario ./internal/format/strict ./netsim/topology ./workloads/mix \
+SETUP_PACKAGES = go.yaml.in/yaml/v3 ./experiments/scenario ./internal/base/strict ./netsim/topology ./workloads/mix \
 	./experiments/node ./internal/cluster ./workloads/market/founding ./workloads net/http \
 	./experiments/result ./netsim/profile ./experiments/floor
 edge: ## build the daemon for edge nodes into bin/: arm64 (or BOARD=arm), static, without the baseline protocols

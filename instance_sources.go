@@ -9,5 +9,5 @@ import "embed"
 // directory, and because edgebftd does not link this package.
 //
 //go:embed abstract/chain/*.go abstract/quorum/*.go abstract/zlight/*.go
-//go:embed internal/consensus/edge/*.go internal/format/canonical/*.go internal/format/canonical/strict/*.go
+//go:embed internal/consensus/edge/*.go internal/base/canonical/*.go internal/base/canonical/strictgen/*.go
 var instanceSources embed.FS

@@ -6,14 +6,14 @@ import (
 	"iter"
 	"math/rand/v2"
 
-	"github.com/edgebft/edgebft/internal/app/store"
+	"github.com/edgebft/edgebft/internal/app/kvstore"
 	"github.com/edgebft/edgebft/workloads"
 )
 
 // Store is the replicated state of an application from [NewStoreApplication]: a sorted map from keys to values, which
 // begins empty. Keys and values are arbitrary bytes and may be empty. A Store is valid only during the call that
 // receives it, and is not safe for concurrent use.
-type Store struct{ tx *store.Tx }
+type Store struct{ tx *kvstore.Tx }
 
 // Get returns a copy of a key's value. The result is nil only if the key is absent.
 func (s *Store) Get(key string) []byte { return s.tx.Get(key) }
@@ -56,16 +56,16 @@ func (s *Store) Caller() string { return s.tx.Caller() }
 func NewStoreApplication(
 	name string, apply, query func(s *Store, op []byte) []byte, generate func(r *rand.Rand) []byte,
 ) workloads.App {
-	app := store.App(name, adaptStoreFunc(apply), adaptStoreFunc(query), generate)
+	app := kvstore.App(name, adaptStoreFunc(apply), adaptStoreFunc(query), generate)
 	if apply == nil {
 		app.NewApplication = nil // Program rejects it at startup
 	}
 	return app
 }
 
-func adaptStoreFunc(f func(*Store, []byte) []byte) store.Func {
+func adaptStoreFunc(f func(*Store, []byte) []byte) kvstore.Func {
 	if f == nil {
 		return nil
 	}
-	return func(tx *store.Tx, op []byte) []byte { return f(&Store{tx}, op) }
+	return func(tx *kvstore.Tx, op []byte) []byte { return f(&Store{tx}, op) }
 }

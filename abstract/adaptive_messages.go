@@ -3,7 +3,7 @@
 package abstract
 
 //go:generate go tool -modfile=../tools/go.mod msgp -file=adaptive_messages.go -o=adaptive_messages_gen.go -tests=false -io=false -unexported
-//go:generate go run github.com/edgebft/edgebft/internal/format/canonical/strict adaptive_messages_gen.go
+//go:generate go run github.com/edgebft/edgebft/internal/base/canonical/strictgen adaptive_messages_gen.go
 
 //msgp:tuple ping
 //msgp:tuple standBy

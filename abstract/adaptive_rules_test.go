@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/abstract/internal/proxy"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
-	"github.com/edgebft/edgebft/internal/harness/scripted"
+	"github.com/edgebft/edgebft/internal/consensus/scripted"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

@@ -5,8 +5,8 @@ package abstract
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

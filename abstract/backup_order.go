@@ -4,7 +4,7 @@ package abstract
 
 import (
 	"github.com/edgebft/edgebft/abstract/internal/proxy"
-	"github.com/edgebft/edgebft/internal/app/wrapper"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/abstract/backup"
 	"github.com/edgebft/edgebft/abstract/chain"
-	"github.com/edgebft/edgebft/internal/harness/scripted"
+	"github.com/edgebft/edgebft/internal/consensus/scripted"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"

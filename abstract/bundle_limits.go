@@ -5,7 +5,7 @@ package abstract
 import (
 	"sort"
 
-	"github.com/edgebft/edgebft/internal/app/wrapper"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 )
 
 // This file limits the bytes of bundles where other limits count requests. A history is pruned only at checkpoints, so

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/edgebft/edgebft/internal/consensus/probe"
-	"github.com/edgebft/edgebft/internal/harness/scripted"
+	"github.com/edgebft/edgebft/internal/consensus/scripted"
 )
 
 // Replica 0 is Byzantine. The others answer every probe at once, and report switches at any pace. The request's earlier

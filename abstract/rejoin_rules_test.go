@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/abstract/backup"
 	"github.com/edgebft/edgebft/abstract/quorum"
-	"github.com/edgebft/edgebft/internal/harness/scripted"
+	"github.com/edgebft/edgebft/internal/consensus/scripted"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/abstract/backup"
 	"github.com/edgebft/edgebft/abstract/quorum"
 	"github.com/edgebft/edgebft/abstract/zlight"
-	"github.com/edgebft/edgebft/internal/harness/scripted"
+	"github.com/edgebft/edgebft/internal/consensus/scripted"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/pbft"

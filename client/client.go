@@ -8,8 +8,8 @@ import (
 	"log/slog"
 
 	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/internal/cluster/clusterclient"
 	"github.com/edgebft/edgebft/internal/cluster/registry"
-	"github.com/edgebft/edgebft/internal/service/clusterclient"
 	"github.com/edgebft/edgebft/protocols"
 )
 

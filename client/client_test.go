@@ -22,8 +22,8 @@ import (
 	"github.com/edgebft/edgebft/client"
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/cluster/clusterclient"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
-	"github.com/edgebft/edgebft/internal/service/clusterclient"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
@@ -208,7 +208,7 @@ func TestClientLinksNoPlottingOrCommandLine(t *testing.T) {
 }
 
 func TestClientAndGatewayLinkNoDaemon(t *testing.T) {
-	deps, err := exec.Command("go", "list", "-deps", ".", "../internal/service/httpgateway").Output()
+	deps, err := exec.Command("go", "list", "-deps", ".", "../internal/server/httpgateway").Output()
 	require.NoError(t, err)
 	require.NotRegexp(t, `experiments/(node|catalog|result)|followhost|hashicorp|coreos`, string(deps))
 }

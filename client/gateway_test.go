@@ -19,8 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/client"
+	"github.com/edgebft/edgebft/internal/cluster/clusterclient"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
-	"github.com/edgebft/edgebft/internal/service/clusterclient"
 )
 
 type gateway struct {

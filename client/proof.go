@@ -7,7 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/edgebft/edgebft/internal/app/keyproof"
+	"github.com/edgebft/edgebft/internal/contract/keyproof"
 	"github.com/edgebft/edgebft/protocols"
 )
 

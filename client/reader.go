@@ -18,8 +18,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/edgebft/edgebft/internal/app/keyproof"
 	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/contract/keyproof"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"

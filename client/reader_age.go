@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/keyproof"
+	"github.com/edgebft/edgebft/internal/contract/keyproof"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )

@@ -7,8 +7,8 @@ import (
 	"crypto/ed25519"
 	"fmt"
 
-	"github.com/edgebft/edgebft/internal/app/device"
-	"github.com/edgebft/edgebft/internal/app/keyproof"
+	"github.com/edgebft/edgebft/internal/contract/device"
+	"github.com/edgebft/edgebft/internal/contract/keyproof"
 )
 
 // VerifyResult returns nil if the replicas have certified that a device's signed request had this result, so that the

@@ -17,9 +17,9 @@ import (
 	"github.com/edgebft/edgebft"
 	"github.com/edgebft/edgebft/client"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/app/keyproof"
+	"github.com/edgebft/edgebft/internal/contract/keyproof"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
-	"github.com/edgebft/edgebft/internal/service/followhost"
+	"github.com/edgebft/edgebft/internal/server/followhost"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	osproc "github.com/edgebft/edgebft/internal/system/proc"
+	osproc "github.com/edgebft/edgebft/internal/base/proc"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/stretchr/testify/require"

@@ -3,7 +3,7 @@
 package netsim
 
 import (
-	"github.com/edgebft/edgebft/internal/crypto/bls"
+	"github.com/edgebft/edgebft/internal/base/bls"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/edgebft/edgebft/internal/measure/jitter"
+	"github.com/edgebft/edgebft/internal/base/jitter"
 	"github.com/edgebft/edgebft/netsim/internal/tcp"
 	"github.com/edgebft/edgebft/protocols"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/edgebft/edgebft/internal/measure/jitter"
+	"github.com/edgebft/edgebft/internal/base/jitter"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/edgebft/edgebft/internal/system/sockets"
+	"github.com/edgebft/edgebft/internal/base/sockets"
 )
 
 // preciseTimer is a high-resolution kernel timer (timerfd) that wakes the Go runtime's poller.

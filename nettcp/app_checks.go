@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"sync"
 
-	"github.com/edgebft/edgebft/internal/crypto/edverify"
+	"github.com/edgebft/edgebft/internal/base/edverify"
 	"github.com/edgebft/edgebft/nettcp/internal/checkqueue"
 	"github.com/edgebft/edgebft/protocols"
 )

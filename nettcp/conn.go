@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/netaddr"
+	"github.com/edgebft/edgebft/internal/base/netaddr"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 )

@@ -14,7 +14,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/sockets"
+	"github.com/edgebft/edgebft/internal/base/sockets"
 	"github.com/edgebft/edgebft/protocols"
 )
 

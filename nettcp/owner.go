@@ -12,7 +12,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/base/disk"
 	"github.com/edgebft/edgebft/protocols"
 )
 

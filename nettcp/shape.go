@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/measure/jitter"
+	"github.com/edgebft/edgebft/internal/base/jitter"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/base/disk"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
-	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/protocols"
 )
 

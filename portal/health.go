@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/service/frontend"
-	"github.com/edgebft/edgebft/internal/system/memory"
+	"github.com/edgebft/edgebft/internal/base/memory"
+	"github.com/edgebft/edgebft/internal/cluster/frontend"
 	"github.com/edgebft/edgebft/portal/internal/exchange"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/monitor"

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/app/founders"
-	"github.com/edgebft/edgebft/internal/system/httpserver"
-	"github.com/edgebft/edgebft/internal/system/netaddr"
+	"github.com/edgebft/edgebft/internal/base/httpserver"
+	"github.com/edgebft/edgebft/internal/base/netaddr"
 	"github.com/edgebft/edgebft/portal/internal/api"
 	"github.com/edgebft/edgebft/portal/internal/broker"
 )

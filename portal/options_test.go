@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/internal/base/ports"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
-	"github.com/edgebft/edgebft/internal/system/ports"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 

@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/netaddr"
 	"github.com/edgebft/edgebft/internal/cluster"
-	"github.com/edgebft/edgebft/internal/system/netaddr"
 )
 
 func init() { cluster.ServePortal = serveScenario }

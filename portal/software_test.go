@@ -17,8 +17,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/service/software"
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/base/disk"
+	"github.com/edgebft/edgebft/internal/cli/software"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/api"
 	"github.com/edgebft/edgebft/portal/internal/ledger"

@@ -50,11 +50,11 @@
 //
 // Length limits are mandatory, because decoders check every length before they allocate. Set one default limit, and tag
 // each slice that needs a different one. Byte slices are not copied (zerocopy), so a decoded message owns its input
-// buffer. Within this module, a second generator makes the codec reject non-canonical encodings (internal/format/canonical). A
+// buffer. Within this module, a second generator makes the codec reject non-canonical encodings (internal/base/canonical). A
 // message file starts like this:
 //
 //	//go:generate go tool -modfile=../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
-//	//go:generate go run github.com/edgebft/edgebft/internal/format/canonical/strict messages_gen.go
+//	//go:generate go run github.com/edgebft/edgebft/internal/base/canonical/strictgen messages_gen.go
 //
 //	//msgp:tuple Vote
 //	//msgp:limit arrays:65536 maps:0

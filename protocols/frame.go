@@ -111,7 +111,7 @@ func DecodeFrame(t *MessageTable, b []byte) (Frame, error) {
 
 // DecodeMessage decodes the canonical encoding of one message. It copies body once and lets the message's fields alias
 // the copy, which avoids an allocation per field. Types whose codec rejects non-canonical forms declare a Canonical
-// method (internal/format/canonical); others are re-encoded and compared.
+// method (internal/base/canonical); others are re-encoded and compared.
 func DecodeMessage(mt *MessageType, body []byte) (WireMessage, error) {
 	m := mt.New()
 	body = bytes.Clone(body)

@@ -7,7 +7,7 @@ import (
 )
 
 //go:generate go tool -modfile=../tools/go.mod msgp -file=request.go -o=request_gen.go -tests=false -io=false
-//go:generate go run github.com/edgebft/edgebft/internal/format/canonical/strict request_gen.go
+//go:generate go run github.com/edgebft/edgebft/internal/base/canonical/strictgen request_gen.go
 
 //msgp:tuple Request
 //msgp:tuple Reply

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/catalog"
-	"github.com/edgebft/edgebft/internal/app/store"
+	"github.com/edgebft/edgebft/internal/app/kvstore"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
@@ -91,7 +91,7 @@ func (a rootRecorder) Rollback(v uint64) error {
 }
 
 func TestStoreRootsAreComputedOnlyForBatchesAndCheckpoints(t *testing.T) {
-	app := store.App("last", func(tx *store.Tx, op []byte) []byte { tx.Put("last", op); return nil }, nil, nil)
+	app := kvstore.App("last", func(tx *kvstore.Tx, op []byte) []byte { tx.Put("last", op); return nil }, nil, nil)
 	for name, pipeline := range map[string]string{
 		"chain": "pbft_pipeline", "quorum": "pbft_pipeline", "rbft": "pipeline", "xpaxos": "pipeline",
 	} {

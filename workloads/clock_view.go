@@ -6,8 +6,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/clockview"
-	"github.com/edgebft/edgebft/internal/app/wrapper"
+	"github.com/edgebft/edgebft/internal/contract/clockview"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/market"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/clockview"
+	"github.com/edgebft/edgebft/internal/contract/clockview"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/agents"
 	"github.com/edgebft/edgebft/workloads/market"

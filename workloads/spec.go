@@ -5,7 +5,7 @@ package workloads
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/clockview"
+	"github.com/edgebft/edgebft/internal/contract/clockview"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/arrival"
 	"github.com/edgebft/edgebft/workloads/gateway"

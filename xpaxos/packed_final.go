@@ -3,7 +3,7 @@
 package xpaxos
 
 //go:generate go tool -modfile=../tools/go.mod msgp -file=packed_final.go -o=packed_final_gen.go -tests=false -io=false -unexported
-//go:generate go run github.com/edgebft/edgebft/internal/format/canonical/strict packed_final_gen.go
+//go:generate go run github.com/edgebft/edgebft/internal/base/canonical/strictgen packed_final_gen.go
 
 //msgp:tuple packedVCFinal
 //msgp:tuple sharedLog

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

@@ -5,8 +5,8 @@ package backup
 import (
 	"github.com/tinylib/msgp/msgp"
 
-	"github.com/edgebft/edgebft/internal/app/wrapper"
-	"github.com/edgebft/edgebft/internal/format/canonical"
+	"github.com/edgebft/edgebft/internal/base/canonical"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 )
 
 // These limits on the bytes of bundles complement the limits that count requests. The first two must be equal at all

@@ -4,7 +4,7 @@ package zlight
 
 import (
 	"github.com/edgebft/edgebft/abstract"
-	"github.com/edgebft/edgebft/internal/format/canonical"
+	"github.com/edgebft/edgebft/internal/base/canonical"
 	"github.com/tinylib/msgp/msgp"
 )
 

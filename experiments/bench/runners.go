@@ -22,7 +22,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
-	"github.com/edgebft/edgebft/internal/system/cgroup"
+	"github.com/edgebft/edgebft/internal/base/cgroup"
 	"github.com/edgebft/edgebft/netsim"
 )
 

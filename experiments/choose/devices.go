@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/capacity"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/stats"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // deviceGrowthFactor is the factor by which an additional simulation raises the expected number of devices. A protocol

@@ -12,7 +12,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/internal/system/cgroup"
+	"github.com/edgebft/edgebft/internal/base/cgroup"
 )
 
 // procStatTick is the time unit of /proc/stat on all Linux architectures.

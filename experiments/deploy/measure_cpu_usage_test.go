@@ -10,7 +10,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/internal/system/cgroup"
+	"github.com/edgebft/edgebft/internal/base/cgroup"
 )
 
 // A run that its control group throttled is invalid, because it measured the group's limit.

@@ -10,11 +10,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/edgebft/edgebft/experiments/internal/usage"
+	"github.com/edgebft/edgebft/experiments/internal/resources"
 	"github.com/edgebft/edgebft/experiments/result"
-	appusage "github.com/edgebft/edgebft/internal/app/usage"
-	"github.com/edgebft/edgebft/internal/app/usageview"
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/base/disk"
+	appusage "github.com/edgebft/edgebft/internal/contract/usage"
+	"github.com/edgebft/edgebft/internal/contract/usageview"
 )
 
 // diskBytesWritten returns the bytes that a replica's process has written to disk, or -1 if the process is not running
@@ -58,9 +58,9 @@ func (d *loadRun) diskBytesPerRequest(p *observations, requests int64) *result.F
 }
 
 // storageUsage returns what the replicas have stored in the measured window.
-func (d *loadRun) storageUsage(p *observations) *usage.Storage {
+func (d *loadRun) storageUsage(p *observations) *resources.Storage {
 	from, to := &p.atWindowStart, &p.atWindowEnd
-	w := &usage.Storage{
+	w := &resources.Storage{
 		GatewayRequests: to.gatewayRequests - from.gatewayRequests, RequestBytes: to.submittedBytes - from.submittedBytes,
 		TransactionBytes: to.transactionBytes - from.transactionBytes, StateBefore: from.state, StateAfter: to.state,
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/measure/clienttap"
+	"github.com/edgebft/edgebft/internal/contract/clienttap"
 	"github.com/edgebft/edgebft/internal/measure/portalload"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/contention"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/protocols"
 )
 

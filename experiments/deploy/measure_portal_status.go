@@ -5,7 +5,7 @@ package deploy
 import (
 	"context"
 
-	"github.com/edgebft/edgebft/internal/system/netaddr"
+	"github.com/edgebft/edgebft/internal/base/netaddr"
 )
 
 // PortalStatus describes a portal of the cluster's scenario.

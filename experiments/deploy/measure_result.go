@@ -13,13 +13,13 @@ import (
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/cost"
 	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
+	"github.com/edgebft/edgebft/experiments/internal/resources"
 	"github.com/edgebft/edgebft/experiments/internal/setup"
-	"github.com/edgebft/edgebft/experiments/internal/usage"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/base/disk"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
@@ -134,7 +134,7 @@ func bytesTransferred(a, b *node.Counters) uint64 {
 func (d *loadRun) reportCost(r *result.Result, p *observations) {
 	before, after := sumCounters(p.atWindowStart.clients, p.atWindowStart.gateways),
 		sumCounters(p.atWindowEnd.clients, p.atWindowEnd.gateways)
-	w := usage.Window{
+	w := resources.Window{
 		Messages: after.Sent - before.Sent, Bytes: after.SentBytes - before.SentBytes, CPU: new(after.CPU - before.CPU),
 		OperationBytes: p.atWindowEnd.submittedBytes - p.atWindowStart.submittedBytes,
 	}
@@ -179,7 +179,7 @@ func (d *loadRun) reportCost(r *result.Result, p *observations) {
 // addPricedHosts lists the machines and links to be priced. Every replica, and every gateway that does not share a
 // replica's machine, counts as one host with the simulator's server profile. Link prices come from the scenario or the
 // topology.
-func (d *loadRun) addPricedHosts(use *usage.Window, p *observations) {
+func (d *loadRun) addPricedHosts(use *resources.Window, p *observations) {
 	s := d.scenario
 	host, err := profile.Load(scenario.HostProfile)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	appusage "github.com/edgebft/edgebft/internal/app/usage"
+	appusage "github.com/edgebft/edgebft/internal/contract/usage"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )

@@ -19,9 +19,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/base/disk"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
-	"github.com/edgebft/edgebft/internal/format/strict"
-	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp/wal"
 )
 

@@ -20,11 +20,11 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/base/cgroup"
+	"github.com/edgebft/edgebft/internal/base/platform"
+	"github.com/edgebft/edgebft/internal/base/proc"
 	"github.com/edgebft/edgebft/internal/cluster"
-	"github.com/edgebft/edgebft/internal/service/frontend"
-	"github.com/edgebft/edgebft/internal/system/cgroup"
-	"github.com/edgebft/edgebft/internal/system/platform"
-	"github.com/edgebft/edgebft/internal/system/proc"
+	"github.com/edgebft/edgebft/internal/cluster/frontend"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 

@@ -10,8 +10,8 @@ import (
 	"os"
 
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
-	"github.com/edgebft/edgebft/internal/service/frontend"
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/base/disk"
+	"github.com/edgebft/edgebft/internal/cluster/frontend"
 )
 
 const (

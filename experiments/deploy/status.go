@@ -16,8 +16,8 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/system/httpserver"
-	"github.com/edgebft/edgebft/internal/system/netaddr"
+	"github.com/edgebft/edgebft/internal/base/httpserver"
+	"github.com/edgebft/edgebft/internal/base/netaddr"
 )
 
 // Status is the state of one replica.

@@ -11,7 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/pag/sethash"
 	"github.com/edgebft/edgebft/protocols"

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
-	"github.com/edgebft/edgebft/internal/app/store"
+	"github.com/edgebft/edgebft/internal/app/kvstore"
 	"github.com/edgebft/edgebft/internal/measure/sessionsim"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -30,7 +30,7 @@ func (sp *Space) UseApplication(name string) error {
 			sp.customApp, sp.apps, sp.hasMarket = name, []string{name}, false
 			return loadcheck.RequireGenerator(app.Own)
 		}
-		if app.Name != store.PutsName {
+		if app.Name != kvstore.PutsName {
 			names = append(names, app.Name)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/app/wrapper"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
 	ledger "github.com/edgebft/edgebft/workloads/market"

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/fedcheck"
 	"github.com/edgebft/edgebft/experiments/internal/fedsim"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/federation/audit"
+	"github.com/edgebft/edgebft/internal/app/federation/audit"
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/protocols"
 )

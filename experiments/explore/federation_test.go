@@ -13,10 +13,10 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/internal/fedcheck"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/app/federation/audit"
+	"github.com/edgebft/edgebft/internal/app/federation/bugs"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/internal/consensus/zoo"
-	"github.com/edgebft/edgebft/internal/federation/audit"
-	"github.com/edgebft/edgebft/internal/federation/bugs"
-	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/observe"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/federation/bugs"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/app/federation/bugs"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // committeeProtocol is the ordering protocol in gossip schedules. Its replicas are almost idle.

@@ -6,7 +6,7 @@ import (
 	"math/bits"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // A permanent link failure is neither a crash nor a partition: each replica may still reach some others. A crash fault

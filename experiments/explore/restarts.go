@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/internal/consensus/mutation"
-	"github.com/edgebft/edgebft/internal/harness/scripted"
+	"github.com/edgebft/edgebft/internal/consensus/scripted"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/protocols"

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/app/device"
+	"github.com/edgebft/edgebft/internal/contract/device"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/internal/measure/sessionsim"
 	"github.com/edgebft/edgebft/protocols"

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/app/federation/bugs"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/consensus/stealth"
-	"github.com/edgebft/edgebft/internal/federation/bugs"
 	"github.com/edgebft/edgebft/internal/measure/portalsim"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 const answeredAxisLabel = "Answered requests (ops/s)"

@@ -17,7 +17,7 @@ import (
 	"gonum.org/v1/plot/vg"
 
 	"github.com/edgebft/edgebft/experiments/internal/display"
-	"github.com/edgebft/edgebft/internal/format/safecsv"
+	"github.com/edgebft/edgebft/internal/base/safecsv"
 )
 
 // CSV returns exactly the plotted points as CSV. It excludes guide lines and shaded intervals.

@@ -36,8 +36,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/proc"
-	"github.com/edgebft/edgebft/internal/system/sockets"
+	"github.com/edgebft/edgebft/internal/base/proc"
+	"github.com/edgebft/edgebft/internal/base/sockets"
 )
 
 // ServerName is the program name (argv[0]) under which main must call Serve.
@@ -72,7 +72,7 @@ const (
 	TLS
 	// Woken is like Direct, but reads, handles and writes in three separate goroutines.
 	Woken
-	// Direct is TLS with the same system calls that replicas use (package internal/system/sockets).
+	// Direct is TLS with the same system calls that replicas use (package internal/base/sockets).
 	Direct
 )
 

@@ -20,8 +20,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/doubt"
 	"github.com/edgebft/edgebft/experiments/remote"
 	"github.com/edgebft/edgebft/experiments/sweep"
+	"github.com/edgebft/edgebft/internal/base/disk"
 	"github.com/edgebft/edgebft/internal/measure/survey"
-	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 

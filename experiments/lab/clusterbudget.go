@@ -4,7 +4,7 @@ package lab
 
 import (
 	"github.com/edgebft/edgebft/experiments/deploy"
-	"github.com/edgebft/edgebft/internal/app/usageview"
+	"github.com/edgebft/edgebft/internal/contract/usageview"
 )
 
 // latestStateUsage returns the report of the replica that has executed the most, because a replica that is catching up

@@ -9,7 +9,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/app/usageview"
+	"github.com/edgebft/edgebft/internal/contract/usageview"
 )
 
 func TestLatestStateUsageSkipsLaggingAndDivergedReplicas(t *testing.T) {

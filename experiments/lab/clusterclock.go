@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
-	"github.com/edgebft/edgebft/internal/app/clockview"
-	"github.com/edgebft/edgebft/internal/service/frontend"
+	"github.com/edgebft/edgebft/internal/cluster/frontend"
+	"github.com/edgebft/edgebft/internal/contract/clockview"
 )
 
 // maxClockOffset is the offset from this machine's clock at which a clock counts as wrong.

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
-	"github.com/edgebft/edgebft/internal/app/clockview"
-	"github.com/edgebft/edgebft/internal/service/frontend"
+	"github.com/edgebft/edgebft/internal/cluster/frontend"
+	"github.com/edgebft/edgebft/internal/contract/clockview"
 )
 
 func portalReport(name string, state frontend.State) frontend.Report {

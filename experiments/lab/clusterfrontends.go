@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/service/frontend"
+	"github.com/edgebft/edgebft/internal/cluster/frontend"
 )
 
 // This file reports on portals and HTTP gateways in "cluster status".

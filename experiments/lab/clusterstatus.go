@@ -17,9 +17,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/cluster/frontend"
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/internal/consensus/pacing"
-	"github.com/edgebft/edgebft/internal/service/frontend"
 )
 
 // ClusterStatus prints the state of every replica, relay, portal and HTTP gateway.

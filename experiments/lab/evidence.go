@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/evidence"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/base/bounded"
+	"github.com/edgebft/edgebft/internal/base/hidden"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
-	"github.com/edgebft/edgebft/internal/system/bounded"
-	"github.com/edgebft/edgebft/internal/system/hidden"
 	"github.com/edgebft/edgebft/protocols"
 )
 

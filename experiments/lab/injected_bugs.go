@@ -18,8 +18,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/explore"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/sweep"
+	"github.com/edgebft/edgebft/internal/app/federation/bugs"
 	"github.com/edgebft/edgebft/internal/consensus/zoo"
-	"github.com/edgebft/edgebft/internal/federation/bugs"
 	"github.com/edgebft/edgebft/protocols"
 )
 

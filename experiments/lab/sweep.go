@@ -27,8 +27,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/experiments/sweep"
+	"github.com/edgebft/edgebft/internal/base/platform"
 	"github.com/edgebft/edgebft/internal/cluster"
-	"github.com/edgebft/edgebft/internal/system/platform"
 
 	"github.com/anacrolix/chansync"
 )

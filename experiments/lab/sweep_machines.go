@@ -20,8 +20,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/base/disk"
 	"github.com/edgebft/edgebft/internal/measure/survey"
-	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
 // The calibration of the machines is stored in the results directory. The cells' ids depend on the calibration, so a

@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/tune"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/base/disk"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
-	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
 func TestShardLeavesLockedTuningRunsToTheirOwner(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/sweep"
-	"github.com/edgebft/edgebft/internal/system/cgroup"
+	"github.com/edgebft/edgebft/internal/base/cgroup"
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 

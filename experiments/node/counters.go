@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/proc"
+	"github.com/edgebft/edgebft/internal/base/proc"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 )

@@ -19,10 +19,10 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/floor"
 	"github.com/edgebft/edgebft/experiments/version"
+	"github.com/edgebft/edgebft/internal/base/mdns"
+	"github.com/edgebft/edgebft/internal/base/platform"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/measure/hostprobe"
-	"github.com/edgebft/edgebft/internal/system/mdns"
-	"github.com/edgebft/edgebft/internal/system/platform"
 )
 
 // WithParent is the flag that makes the daemon exit when its standard input closes, which happens when its parent

@@ -8,8 +8,8 @@ import (
 	"math/bits"
 	"sync/atomic"
 
-	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	vm "github.com/VictoriaMetrics/metrics"
 
+	"github.com/edgebft/edgebft/internal/base/httpserver"
 	"github.com/edgebft/edgebft/internal/follow"
-	"github.com/edgebft/edgebft/internal/service/followhost"
-	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/internal/server/followhost"
 	"github.com/edgebft/edgebft/protocols"
 )
 

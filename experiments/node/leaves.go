@@ -18,11 +18,11 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/edgebft/edgebft/internal/base/disk"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
-	"github.com/edgebft/edgebft/internal/format/strict"
-	"github.com/edgebft/edgebft/internal/service/followhost"
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/server/followhost"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -5,7 +5,7 @@ package node
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/clockview"
+	"github.com/edgebft/edgebft/internal/contract/clockview"
 	"github.com/edgebft/edgebft/protocols"
 )
 

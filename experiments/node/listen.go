@@ -14,8 +14,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/mdns"
-	"github.com/edgebft/edgebft/internal/system/netaddr"
+	"github.com/edgebft/edgebft/internal/base/mdns"
+	"github.com/edgebft/edgebft/internal/base/netaddr"
 )
 
 // openListener opens a listener if the node has its own listen address, which overrides the address in the cluster

@@ -4,8 +4,8 @@ package node
 
 import (
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/internal/cluster"
-	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // config is an alias under which localNode embeds Node. Embedding the type under its own name would hide the field

@@ -6,9 +6,9 @@ import (
 	"os"
 	"runtime/debug"
 
-	"github.com/edgebft/edgebft/internal/app/usageview"
+	"github.com/edgebft/edgebft/internal/base/memory"
 	"github.com/edgebft/edgebft/internal/consensus/budget"
-	"github.com/edgebft/edgebft/internal/system/memory"
+	"github.com/edgebft/edgebft/internal/contract/usageview"
 )
 
 // setMemoryLimit makes the garbage collector respect a memory limit, unless GOMEMLIMIT is set. A tenth of the limit is

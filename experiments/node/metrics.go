@@ -19,9 +19,9 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/version"
-	"github.com/edgebft/edgebft/internal/app/clockview"
-	"github.com/edgebft/edgebft/internal/app/usageview"
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/base/disk"
+	"github.com/edgebft/edgebft/internal/contract/clockview"
+	"github.com/edgebft/edgebft/internal/contract/usageview"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 )

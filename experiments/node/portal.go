@@ -15,10 +15,10 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/internal/shares"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/base/gcpacer"
+	"github.com/edgebft/edgebft/internal/base/netaddr"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/measure/portalload"
-	"github.com/edgebft/edgebft/internal/system/gcpacer"
-	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"

@@ -16,11 +16,11 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/evidence"
 	"github.com/edgebft/edgebft/experiments/internal/roles"
+	"github.com/edgebft/edgebft/internal/base/disk"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/follow/relay"
-	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/protocols"

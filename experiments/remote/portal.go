@@ -22,7 +22,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/portalfiles"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/cluster"
-	"github.com/edgebft/edgebft/internal/service/frontend"
+	"github.com/edgebft/edgebft/internal/cluster/frontend"
 	"github.com/edgebft/edgebft/nettcp"
 )
 

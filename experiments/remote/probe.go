@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/base/remotesh"
 	"github.com/edgebft/edgebft/internal/measure/hostprobe"
 	"github.com/edgebft/edgebft/internal/measure/survey"
-	"github.com/edgebft/edgebft/internal/system/remotesh"
 )
 
 // probeExitTimeout is how long a probe may take to exit after its input is closed.

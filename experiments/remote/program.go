@@ -15,8 +15,8 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/app/store"
-	"github.com/edgebft/edgebft/internal/system/hidden"
+	"github.com/edgebft/edgebft/internal/app/kvstore"
+	"github.com/edgebft/edgebft/internal/base/hidden"
 )
 
 // buildTarget is the architecture of the binaries that a processor can run.
@@ -58,7 +58,7 @@ const stockCommandPrefix = "github.com/edgebft/edgebft/cmd/"
 // rejectStockBinaries returns an error if one of the programs is an unextended edgebft or edgebftd. Such a binary
 // cannot run a custom application, so installing it would stop a replica.
 func rejectStockBinaries(programs []string, application string) error {
-	if application == store.PutsName {
+	if application == kvstore.PutsName {
 		return nil
 	}
 	for _, path := range programs {

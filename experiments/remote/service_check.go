@@ -18,7 +18,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/internal/base/httpserver"
 )
 
 //go:embed script/readable.sh

@@ -18,7 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/remotesh"
+	"github.com/edgebft/edgebft/internal/base/remotesh"
 )
 
 //go:embed script/run.sh

@@ -16,8 +16,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/proc"
-	"github.com/edgebft/edgebft/internal/system/remotesh"
+	"github.com/edgebft/edgebft/internal/base/proc"
+	"github.com/edgebft/edgebft/internal/base/remotesh"
 )
 
 // sshClient runs scripts on a machine. All scripts share one SSH connection.

@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/service/frontend"
+	"github.com/edgebft/edgebft/internal/cluster/frontend"
 )
 
 //go:embed script/uninstall.sh

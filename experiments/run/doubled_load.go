@@ -13,7 +13,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/format/safecsv"
+	"github.com/edgebft/edgebft/internal/base/safecsv"
 	"github.com/edgebft/edgebft/workloads/arrival"
 	"github.com/edgebft/edgebft/workloads/replay"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/fedsim"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/app/federation"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/fedsim"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/stats"
-	"github.com/edgebft/edgebft/internal/federation/audit"
+	"github.com/edgebft/edgebft/internal/app/federation/audit"
 	"github.com/edgebft/edgebft/protocols"
 )
 

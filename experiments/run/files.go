@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/format/safecsv"
+	"github.com/edgebft/edgebft/internal/base/safecsv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/export"
 	"github.com/edgebft/edgebft/netsim/observe"

@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/internal/format/safecsv"
+	"github.com/edgebft/edgebft/internal/base/safecsv"
 	"github.com/edgebft/edgebft/netsim"
 )
 

@@ -10,11 +10,11 @@ import (
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/internal/gossip"
 	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
-	"github.com/edgebft/edgebft/experiments/internal/usage"
+	"github.com/edgebft/edgebft/experiments/internal/resources"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
-	appusage "github.com/edgebft/edgebft/internal/app/usage"
+	appusage "github.com/edgebft/edgebft/internal/contract/usage"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/measure/lifetime"
 	"github.com/edgebft/edgebft/netsim"
@@ -325,9 +325,9 @@ func (x *run) checkLateAnswers(r *result.Result) []protocols.Violation {
 }
 
 // usage returns the resources that were used in the measured window.
-func (x *run) usage() *usage.Window {
+func (x *run) usage() *resources.Window {
 	from, to := x.windowCounters[0], x.windowCounters[1]
-	w := &usage.Window{
+	w := &resources.Window{
 		Messages: to.messages - from.messages, Bytes: to.bytes - from.bytes,
 		Signs: to.signs - from.signs, Verifies: to.verifies - from.verifies,
 		OperationBytes: to.operationBytes - from.operationBytes, ClientBytes: new(to.clientLinkBytes - from.clientLinkBytes),

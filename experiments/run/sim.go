@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/measure/clienttap"
+	"github.com/edgebft/edgebft/internal/contract/clienttap"
 	"github.com/edgebft/edgebft/internal/measure/portalsim"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/observe"

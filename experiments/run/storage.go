@@ -3,9 +3,9 @@
 package run
 
 import (
-	"github.com/edgebft/edgebft/experiments/internal/usage"
-	appusage "github.com/edgebft/edgebft/internal/app/usage"
-	"github.com/edgebft/edgebft/internal/app/wrapper"
+	"github.com/edgebft/edgebft/experiments/internal/resources"
+	appusage "github.com/edgebft/edgebft/internal/contract/usage"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -36,12 +36,12 @@ func usageOf(app protocols.Application) *appusage.Report {
 }
 
 // storageUsage returns what the replicas have stored between two readings of the counters.
-func (x *run) storageUsage(from, to counters) *usage.Storage {
+func (x *run) storageUsage(from, to counters) *resources.Storage {
 	var busiest uint64
 	for i := range to.logBytesByReplica {
 		busiest = max(busiest, to.logBytesByReplica[i]-from.logBytesByReplica[i])
 	}
-	return &usage.Storage{
+	return &resources.Storage{
 		MaxLogBytes: &busiest, GatewayRequests: to.gatewayRequests - from.gatewayRequests,
 		RequestBytes: to.operationBytes - from.operationBytes, TransactionBytes: to.transactionBytes - from.transactionBytes,
 		StateBefore: from.state, StateAfter: to.state,

@@ -10,7 +10,7 @@ import (
 
 	"github.com/edgebft/edgebft/abstract/backup"
 	"github.com/edgebft/edgebft/abstract/composition"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -5,8 +5,8 @@
 package scenario
 
 import (
-	"github.com/edgebft/edgebft/internal/format/csvtable"
-	"github.com/edgebft/edgebft/internal/format/pings"
+	"github.com/edgebft/edgebft/internal/base/csvtable"
+	"github.com/edgebft/edgebft/internal/base/pings"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 

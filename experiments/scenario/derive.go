@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/internal/consensus/certroute"
-	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
 	"github.com/edgebft/edgebft/workloads/arrival"

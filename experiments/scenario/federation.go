@@ -5,7 +5,7 @@ package scenario
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // Federation turns a scenario into many sites, each with its own ledger, and a hub that carries payments between them.

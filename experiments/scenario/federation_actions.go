@@ -2,7 +2,7 @@
 
 package scenario
 
-import "github.com/edgebft/edgebft/internal/format/strict"
+import "github.com/edgebft/edgebft/internal/base/strict"
 
 // FederationAction is an attack or a kind of transaction that the command "edgebft check" repeats at random times
 // within an interval.

@@ -8,7 +8,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/workloads/arrival"
 )
 

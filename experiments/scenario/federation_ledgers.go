@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // resolveFederation first resolves the scenario as a single site, and then derives the scenario of each ledger from

@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/format/csvtable"
-	"github.com/edgebft/edgebft/internal/format/strict"
-	"github.com/edgebft/edgebft/internal/system/bounded"
+	"github.com/edgebft/edgebft/internal/base/bounded"
+	"github.com/edgebft/edgebft/internal/base/csvtable"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // isFileName reports whether the value of a scenario key names a file rather than an embedded topology or profile.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/internal/follow"
-	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/pag/baseline"
 	"github.com/edgebft/edgebft/pag/blocks" //lint:ignore SA1019 roster: ledger is still supported

@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // Resolved reports whether Resolve has succeeded.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // Special values of Scenario.Costs that do not name a CPU profile.

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/abstract/composition"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
-	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // Load reads a scenario file and applies the overrides. The returned scenario is not resolved yet.

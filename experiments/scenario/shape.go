@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"math/big"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // expandPortalsShorthand expands the shorthand key "portals" into Gateways. Values that the scenario sets under

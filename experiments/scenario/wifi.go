@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // WiFi changes the Wi-Fi channels of the topology, and the radios on them. A nil field keeps the topology's value.

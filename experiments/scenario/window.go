@@ -7,7 +7,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 func (s *Scenario) resolveWindow(app *App) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/suite"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // Verdict is the outcome of checking a claim, which is a suite's statement about its expected results.

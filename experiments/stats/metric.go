@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // Metric is a quantity measured in a run, which can be plotted, bounded and compared.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/suite"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // breachesOf returns the runs that violate a threshold.

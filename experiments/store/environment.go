@@ -19,8 +19,8 @@ import (
 	"sync"
 
 	"github.com/edgebft/edgebft/experiments/version"
-	"github.com/edgebft/edgebft/internal/system/cgroup"
-	"github.com/edgebft/edgebft/internal/system/platform"
+	"github.com/edgebft/edgebft/internal/base/cgroup"
+	"github.com/edgebft/edgebft/internal/base/platform"
 )
 
 // LinkedRevision may be set at build time:

@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/internal/format/safecsv"
+	"github.com/edgebft/edgebft/internal/base/safecsv"
 )
 
 type indexColumn struct {

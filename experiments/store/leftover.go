@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/system/hidden"
-	"github.com/edgebft/edgebft/internal/system/proc"
+	"github.com/edgebft/edgebft/internal/base/hidden"
+	"github.com/edgebft/edgebft/internal/base/proc"
 )
 
 // Leftover is a cell that a process did not finish.

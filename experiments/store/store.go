@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/disk"
-	"github.com/edgebft/edgebft/internal/system/hidden"
+	"github.com/edgebft/edgebft/internal/base/disk"
+	"github.com/edgebft/edgebft/internal/base/hidden"
 )
 
 // Names of files in a cell.

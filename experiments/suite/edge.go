@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // adaptEdgeOption removes the "edge" option from a cell whose protocol does not support it, so that a suite can set the

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/internal/display"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // Figure describes one figure of a suite. The first fields select its content, and the rest control its appearance.

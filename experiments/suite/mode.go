@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // In returns the suite converted to another mode, with that mode's entry of Modes applied. The result has a different

@@ -5,7 +5,7 @@ package suite
 import (
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"go.yaml.in/yaml/v3"
 )
 

@@ -2,7 +2,7 @@
 
 package suite
 
-import "github.com/edgebft/edgebft/internal/format/strict"
+import "github.com/edgebft/edgebft/internal/base/strict"
 
 // MetricKey is the value of Published.By if the published numbers are different metrics of one run, rather than one
 // metric at different values of an axis.

@@ -6,7 +6,7 @@ import (
 	"bytes"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"go.yaml.in/yaml/v3"
 )
 

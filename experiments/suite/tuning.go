@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
-	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // Tuning configures the tuning of protocol options. Before the command "edgebft sweep" runs the cells, it searches for

@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/lab"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/service/deviceadmin"
+	"github.com/edgebft/edgebft/internal/cli/deviceadmin"
 )
 
 func clusterAdminCommand(c *common) *cobra.Command {

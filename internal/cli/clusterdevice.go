@@ -14,8 +14,8 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/cli/deviceadmin"
 	"github.com/edgebft/edgebft/internal/cluster/registry"
-	"github.com/edgebft/edgebft/internal/service/deviceadmin"
 )
 
 func clusterDeviceCommand(c *common) *cobra.Command {

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/base/ports"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
-	"github.com/edgebft/edgebft/internal/system/ports"
 )
 
 // operator runs cluster commands in a directory of its own, with a proxy that refuses all connections.

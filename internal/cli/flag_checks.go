@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/edgebft/edgebft/internal/format/hostlist"
-	"github.com/edgebft/edgebft/internal/system/netaddr"
+	"github.com/edgebft/edgebft/internal/base/hostlist"
+	"github.com/edgebft/edgebft/internal/base/netaddr"
 )
 
 // checkFlagMistakes detects common mistakes in flag values. It rejects an empty --cluster (usually an unset shell

@@ -15,9 +15,9 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/base/gcpacer"
 	"github.com/edgebft/edgebft/internal/cluster/registry"
-	"github.com/edgebft/edgebft/internal/service/httpgateway"
-	"github.com/edgebft/edgebft/internal/system/gcpacer"
+	"github.com/edgebft/edgebft/internal/server/httpgateway"
 )
 
 func gatewayCommand(c *common) *cobra.Command {

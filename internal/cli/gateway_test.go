@@ -18,7 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/app/device"
+	"github.com/edgebft/edgebft/internal/contract/device"
 )
 
 type gatewayProcess struct {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/format/hostlist"
+	"github.com/edgebft/edgebft/internal/base/hostlist"
 )
 
 // hostsFlag is a repeatable flag whose value is a list of hosts.

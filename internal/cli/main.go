@@ -21,8 +21,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/floor"
 	"github.com/edgebft/edgebft/experiments/lab"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/system/mdns"
-	"github.com/edgebft/edgebft/internal/system/warn"
+	"github.com/edgebft/edgebft/internal/base/mdns"
+	"github.com/edgebft/edgebft/internal/base/warn"
 )
 
 // Main runs the program and returns its exit code. The parameter "own" holds the program's additions to the built-in

@@ -22,7 +22,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/exit"
-	"github.com/edgebft/edgebft/internal/system/hidden"
+	"github.com/edgebft/edgebft/internal/base/hidden"
 )
 
 // templates has a directory for each kind of module. The template for a crash-tolerant protocol is the same as the

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/edgebft/edgebft/internal/system/platform"
+	"github.com/edgebft/edgebft/internal/base/platform"
 )
 
 // requiredFeatures maps each command that some platforms cannot run to the platform feature that the command needs. An

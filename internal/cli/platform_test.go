@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/system/platform"
+	"github.com/edgebft/edgebft/internal/base/platform"
 )
 
 func TestWindowsRefusesCommandsWithTheReason(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/edgebft/edgebft/internal/app/founders"
-	"github.com/edgebft/edgebft/internal/system/bounded"
+	"github.com/edgebft/edgebft/internal/base/bounded"
 	"github.com/edgebft/edgebft/portal"
 	"github.com/edgebft/edgebft/workloads/market"
 )

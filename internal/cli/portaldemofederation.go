@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/edgebft/edgebft/internal/service/fedclient"
-	"github.com/edgebft/edgebft/internal/system/disk"
-	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/internal/base/disk"
+	"github.com/edgebft/edgebft/internal/base/httpserver"
+	"github.com/edgebft/edgebft/internal/cli/fedclient"
 	"github.com/edgebft/edgebft/portal/client"
 )
 

@@ -20,7 +20,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/internal/base/httpserver"
 )
 
 // demoLAN is the TLS identity of a demo that other machines can reach.

@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/lab"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/system/netaddr"
+	"github.com/edgebft/edgebft/internal/base/netaddr"
 	"github.com/edgebft/edgebft/portal"
 )
 

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/federation/fedapi"
 	"github.com/edgebft/edgebft/internal/app/founders"
-	"github.com/edgebft/edgebft/internal/service/fedapi"
-	"github.com/edgebft/edgebft/internal/service/fedclient"
+	"github.com/edgebft/edgebft/internal/cli/fedclient"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/workloads/market"
 )

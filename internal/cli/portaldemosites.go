@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation/fedapi"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/internal/app/founders"
-	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/internal/base/httpserver"
 	"github.com/edgebft/edgebft/portal"
 	"github.com/edgebft/edgebft/workloads/market"
 )

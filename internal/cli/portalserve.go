@@ -26,10 +26,10 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/base/bounded"
+	"github.com/edgebft/edgebft/internal/base/gcpacer"
+	"github.com/edgebft/edgebft/internal/base/netaddr"
 	"github.com/edgebft/edgebft/internal/cluster"
-	"github.com/edgebft/edgebft/internal/system/bounded"
-	"github.com/edgebft/edgebft/internal/system/gcpacer"
-	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/portal"
 )
 

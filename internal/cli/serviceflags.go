@@ -8,7 +8,7 @@ import (
 	"log/slog"
 	"net"
 
-	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/internal/base/httpserver"
 )
 
 // checkServiceFlags returns an error if a deployed portal or gateway would reject its flags. It opens no file.

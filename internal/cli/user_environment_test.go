@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/base/disk"
 )
 
 func TestEmptyListsAreRefused(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/base/bounded"
 	"github.com/edgebft/edgebft/internal/measure/netref"
-	"github.com/edgebft/edgebft/internal/system/bounded"
 )
 
 // validateNetwork runs edgebft validate --network. file is the value of --reference.

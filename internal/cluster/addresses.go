@@ -10,7 +10,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/protocols"
 )
 

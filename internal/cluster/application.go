@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/app/device"
-	"github.com/edgebft/edgebft/internal/app/wrapper"
-	"github.com/edgebft/edgebft/internal/system/journal"
+	"github.com/edgebft/edgebft/internal/contract/device"
+	"github.com/edgebft/edgebft/internal/contract/filejournal"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -72,7 +72,7 @@ func (c *Cluster) setDeviceAuthority(app protocols.Application, r *epoch.Record)
 // journal is nil unless the replica keeps a log in storage. onError receives the journal's disk errors.
 func ReplicaConfig(
 	x *System, id protocols.NodeID, storage *nettcp.Storage, onError func(error),
-) (*protocols.Config, *journal.Files, error) {
+) (*protocols.Config, *filejournal.Files, error) {
 	cfg := x.Config(id, x.cluster.scenario)
 	cfg.NewApplication = func() protocols.Application { // a protocol without epochs keeps the initial rules
 		app := x.Load.NewApplication()
@@ -83,7 +83,7 @@ func ReplicaConfig(
 	if storage == nil || optional && !cfg.Options.Bool("log") {
 		return cfg, nil, nil
 	}
-	files, err := journal.Open(storage.Dir, onError)
+	files, err := filejournal.Open(storage.Dir, onError)
 	cfg.Journal = files
 	return cfg, files, err
 }

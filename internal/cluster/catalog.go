@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/app/store"
+	"github.com/edgebft/edgebft/internal/app/kvstore"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/internal/cluster/registry"
-	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
 )
@@ -34,9 +34,9 @@ func Apps() []scenario.App {
 	for _, a := range workloads.Apps() {
 		out = append(out, describeApp(&a))
 	}
-	// Package store imports package workloads, so workloads.Apps cannot list the store's workload. Add it here, in the
+	// Package kvstore imports package workloads, so workloads.Apps cannot list the store's workload. Add it here, in the
 	// same way as a custom application.
-	puts := store.Puts()
+	puts := kvstore.Puts()
 	out = append(out, describeApp(&puts))
 	out[len(out)-1].Own = &puts
 	return out

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/version"
-	"github.com/edgebft/edgebft/internal/system/bounded"
+	"github.com/edgebft/edgebft/internal/base/bounded"
 	"github.com/edgebft/edgebft/nettcp"
 )
 

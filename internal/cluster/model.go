@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/format/strict"
-	"github.com/edgebft/edgebft/internal/system/bounded"
+	"github.com/edgebft/edgebft/internal/base/bounded"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // The model of a cluster is the part of its original scenario that describes simulated hardware. Nodes do not read it.

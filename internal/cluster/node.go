@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
-	"github.com/edgebft/edgebft/internal/system/bounded"
+	"github.com/edgebft/edgebft/internal/base/bounded"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/nettcp/wal"
 	"github.com/edgebft/edgebft/protocols"

@@ -7,10 +7,10 @@ import (
 	"fmt"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/app/store"
-	"github.com/edgebft/edgebft/internal/app/wrapper"
+	"github.com/edgebft/edgebft/internal/app/kvstore"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/internal/consensus/budget"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -28,7 +28,7 @@ const (
 	defaultStoreBudget = 512 << 20
 )
 
-// budgetedStore is an application that is built on package store.
+// budgetedStore is an application that is built on package kvstore.
 type budgetedStore interface{ SetBudget(bytes uint64) }
 
 // StoreBudget returns the budget of the cluster's store in the epoch of r, in bytes, or 0 if there is none.
@@ -68,14 +68,14 @@ func InheritedStoreBudget(old int64, version int) int64 {
 	return old
 }
 
-// runsStore reports whether the scenario's application is built on package store. Only an instance of a custom
+// runsStore reports whether the scenario's application is built on package kvstore. Only an instance of a custom
 // application reveals its kind.
 func runsStore(s *scenario.Scenario) (bool, error) {
 	app, err := s.Application()
 	if err != nil || app.NewApplication == nil {
 		return false, err
 	}
-	if app.Name == store.PutsName { // an instance would preload all keys
+	if app.Name == kvstore.PutsName { // an instance would preload all keys
 		return true, nil
 	}
 	w, err := workloads.New(s.Spec(), workloads.Env{

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/app/device"
-	"github.com/edgebft/edgebft/internal/app/opbatch"
-	appstore "github.com/edgebft/edgebft/internal/app/store"
+	appstore "github.com/edgebft/edgebft/internal/app/kvstore"
+	"github.com/edgebft/edgebft/internal/contract/device"
+	"github.com/edgebft/edgebft/internal/contract/opbatch"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/view"
 	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/contract/view"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

@@ -6,7 +6,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/measure/clienttap"
+	"github.com/edgebft/edgebft/internal/contract/clienttap"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -21,7 +21,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/crypto/edverify"
+	"github.com/edgebft/edgebft/internal/base/edverify"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 )

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
-	"github.com/edgebft/edgebft/internal/system/bounded"
+	"github.com/edgebft/edgebft/internal/base/bounded"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/protocols"
 )
 

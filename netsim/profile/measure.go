@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
-	"github.com/edgebft/edgebft/internal/system/cgroup"
+	"github.com/edgebft/edgebft/internal/base/cgroup"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // Channel is a medium that the hosts of all places that name it share. Unless Plain is set, it is a Wi-Fi channel with

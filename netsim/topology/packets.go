@@ -5,7 +5,7 @@ package topology
 import (
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // Bounds of the packet-level keys of links and plain channels, in bytes.

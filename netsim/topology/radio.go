@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // Radio describes the link between each host of a place and the access point of its Wi-Fi channel, in both directions.

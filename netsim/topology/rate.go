@@ -7,7 +7,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/format/ratetrace"
+	"github.com/edgebft/edgebft/internal/base/ratetrace"
 	"github.com/edgebft/edgebft/netsim/internal/arith"
 )
 

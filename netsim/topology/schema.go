@@ -5,7 +5,7 @@ package topology
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 type object = map[string]any

@@ -8,8 +8,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/edgebft/edgebft/internal/format/ratetrace"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/ratetrace"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // EmbedTraces returns a topology file that includes the rate traces that it names, so that [Parse] needs no other file.

@@ -8,8 +8,8 @@ import (
 	"io"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/format/ratetrace"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/ratetrace"
+	"github.com/edgebft/edgebft/internal/base/strict"
 )
 
 // Uplink connects a place to all other places, and is shared by its hosts. Traffic within the place does not use it.

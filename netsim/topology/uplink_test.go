@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/format/ratetrace"
+	"github.com/edgebft/edgebft/internal/base/ratetrace"
 )
 
 const uplinkFile = `schema: 1

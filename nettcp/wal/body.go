@@ -10,7 +10,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/base/disk"
 )
 
 // Record bodies of at least minExternalBodyBytes bytes, in practice service snapshots, are stored in separate files, so

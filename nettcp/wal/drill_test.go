@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/base/disk"
 )
 
 // The log is abandoned between a write and its sync. With the policy Drill, the write is lost. With the policy Always,

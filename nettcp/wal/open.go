@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/base/disk"
 )
 
 // Files in the directory of a log.

@@ -12,8 +12,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/app/undo"
-	"github.com/edgebft/edgebft/internal/app/wrapper"
+	"github.com/edgebft/edgebft/internal/contract/undo"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/protocols"
 )

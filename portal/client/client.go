@@ -22,7 +22,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/warn"
+	"github.com/edgebft/edgebft/internal/base/warn"
 )
 
 // Client talks to the portals of one marketplace.

@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/warn"
+	"github.com/edgebft/edgebft/internal/base/warn"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/warn"
+	"github.com/edgebft/edgebft/internal/base/warn"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/warn"
+	"github.com/edgebft/edgebft/internal/base/warn"
 )
 
 // A mute portal has a healthy status, but its transactions do not reach the validators.

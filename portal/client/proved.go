@@ -16,7 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/edgebft/edgebft/internal/system/warn"
+	"github.com/edgebft/edgebft/internal/base/warn"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 

@@ -9,7 +9,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/warn"
+	"github.com/edgebft/edgebft/internal/base/warn"
 )
 
 // checkedStatus is a portal's status whose height and time agree with the certificates.

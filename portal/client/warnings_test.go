@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/system/warn"
+	"github.com/edgebft/edgebft/internal/base/warn"
 )
 
 func TestClientWarnsOfAHighProvedAge(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/edgebft/edgebft/internal/crypto/bls"
+	"github.com/edgebft/edgebft/internal/base/bls"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/stretchr/testify/require"

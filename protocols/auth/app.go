@@ -9,7 +9,7 @@ import (
 	"encoding/binary"
 	"sync"
 
-	"github.com/edgebft/edgebft/internal/crypto/edverify"
+	"github.com/edgebft/edgebft/internal/base/edverify"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -3,7 +3,7 @@
 package auth
 
 import (
-	"github.com/edgebft/edgebft/internal/crypto/edverify"
+	"github.com/edgebft/edgebft/internal/base/edverify"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -7,7 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 
-	"github.com/edgebft/edgebft/internal/crypto/sigscope"
+	"github.com/edgebft/edgebft/internal/base/sigscope"
 	"github.com/edgebft/edgebft/protocols"
 )
 

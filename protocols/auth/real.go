@@ -14,7 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/edgebft/edgebft/internal/crypto/edverify"
+	"github.com/edgebft/edgebft/internal/base/edverify"
 	"github.com/edgebft/edgebft/protocols"
 )
 

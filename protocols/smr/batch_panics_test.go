@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/app/device"
-	"github.com/edgebft/edgebft/internal/app/opbatch"
-	"github.com/edgebft/edgebft/internal/app/store"
+	"github.com/edgebft/edgebft/internal/app/kvstore"
+	"github.com/edgebft/edgebft/internal/contract/device"
+	"github.com/edgebft/edgebft/internal/contract/opbatch"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -20,7 +20,7 @@ func TestRecordedPanicSkipsOnlyItsPartOfABatch(t *testing.T) {
 	r.Op = opbatch.Encode([][]byte{{'A'}, {'b'}, {'C'}, {'d'}})
 	var replies []string
 	for _, fixed := range []bool{false, true} {
-		app := store.App("appender", func(tx *store.Tx, op []byte) []byte {
+		app := kvstore.App("appender", func(tx *kvstore.Tx, op []byte) []byte {
 			if tx.Put("", append(tx.Get(""), op...)); !fixed && op[0] < 'a' {
 				panic("bug")
 			}
@@ -53,7 +53,7 @@ func (j *syncCountingJournal) RecordPanics(_ uint64, all []protocols.Digest) {
 
 // newWriteOnceExecutor returns an executor over a store that panics from its second operation on. The key is enrolled.
 func newWriteOnceExecutor(t *testing.T, key device.Key) (*smr.Executor, *syncCountingJournal) {
-	app := store.App("once", func(tx *store.Tx, op []byte) []byte {
+	app := kvstore.App("once", func(tx *kvstore.Tx, op []byte) []byte {
 		if tx.Get("") != nil {
 			panic("bug")
 		}

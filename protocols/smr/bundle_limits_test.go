@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/internal/contract/bundle"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -3,7 +3,7 @@
 package smr
 
 //go:generate go tool -modfile=../../tools/go.mod msgp -file=certificate.go -o=certificate_gen.go -tests=false -io=false
-//go:generate go run github.com/edgebft/edgebft/internal/format/canonical/strict certificate_gen.go
+//go:generate go run github.com/edgebft/edgebft/internal/base/canonical/strictgen certificate_gen.go
 
 //msgp:tuple Certify
 //msgp:ignore Certificate

@@ -3,7 +3,7 @@
 package smr
 
 //go:generate go tool -modfile=../../tools/go.mod msgp -file=certificate_codec.go -o=certificate_codec_gen.go -tests=false -io=false -unexported
-//go:generate go run github.com/edgebft/edgebft/internal/format/canonical/strict certificate_codec_gen.go
+//go:generate go run github.com/edgebft/edgebft/internal/base/canonical/strictgen certificate_codec_gen.go
 
 //msgp:tuple wholeCertificate
 //msgp:tuple plainCertificate

@@ -5,7 +5,7 @@ package smr
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/view"
+	"github.com/edgebft/edgebft/internal/contract/view"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// These names are for the tests over package store, which imports this package through the marketplace.
+// These names are for the tests over package kvstore, which imports this package through the marketplace.
 var (
 	NewRequest = request
 	ReplayOn   = (*Executor).replay

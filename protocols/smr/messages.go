@@ -3,7 +3,7 @@
 package smr
 
 //go:generate go tool -modfile=../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
-//go:generate go run github.com/edgebft/edgebft/internal/format/canonical/strict messages_gen.go
+//go:generate go run github.com/edgebft/edgebft/internal/base/canonical/strictgen messages_gen.go
 
 //msgp:tuple FetchState
 //msgp:tuple StateChunk

@@ -5,7 +5,7 @@ package smr
 import (
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/app/wrapper"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 )
 

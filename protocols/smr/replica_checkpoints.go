@@ -5,8 +5,8 @@ package smr
 import (
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 )
 

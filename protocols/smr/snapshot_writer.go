@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"io"
 
-	"github.com/edgebft/edgebft/internal/app/view"
+	"github.com/edgebft/edgebft/internal/contract/view"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft"
 	"github.com/edgebft/edgebft/abstract/composition"
 	"github.com/edgebft/edgebft/internal/app/statemachine"
-	"github.com/edgebft/edgebft/internal/system/journal"
+	"github.com/edgebft/edgebft/internal/contract/filejournal"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
@@ -94,7 +94,7 @@ func newWorldWithApp(t *testing.T, s cluster.Setup, newApp func(protocols.NodeID
 		if dirs[c.Self] == "" {
 			dirs[c.Self] = t.TempDir()
 		}
-		files, err := journal.Open(dirs[c.Self], func(err error) { t.Error(err) })
+		files, err := filejournal.Open(dirs[c.Self], func(err error) { t.Error(err) })
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, files.Close()) })
 		own, app := *c, newApp(c.Self, w.installedBug)

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/edgebft/edgebft/internal/app/usageview"
+	"github.com/edgebft/edgebft/internal/contract/usageview"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft"
 	"github.com/edgebft/edgebft/client"
 	"github.com/edgebft/edgebft/internal/app/statemachine"
-	"github.com/edgebft/edgebft/internal/app/usageview"
+	"github.com/edgebft/edgebft/internal/contract/usageview"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/base/ports"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
-	"github.com/edgebft/edgebft/internal/system/ports"
 	"github.com/edgebft/edgebft/portal/client"
 )
 

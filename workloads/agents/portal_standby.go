@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/clockview"
+	"github.com/edgebft/edgebft/internal/contract/clockview"
 	"github.com/edgebft/edgebft/protocols"
 )
 

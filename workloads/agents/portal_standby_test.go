@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/app/clockview"
+	"github.com/edgebft/edgebft/internal/contract/clockview"
 	"github.com/edgebft/edgebft/protocols"
 )
 

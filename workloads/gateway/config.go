@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/internal/contract/bundle"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -3,7 +3,7 @@
 package gateway
 
 import (
-	"github.com/edgebft/edgebft/internal/app/batcher"
+	"github.com/edgebft/edgebft/internal/contract/batcher"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/app/undo"
+	"github.com/edgebft/edgebft/internal/contract/undo"
 	"github.com/edgebft/edgebft/protocols"
 )
 

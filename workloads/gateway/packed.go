@@ -6,8 +6,8 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"github.com/edgebft/edgebft/internal/app/bundle"
-	"github.com/edgebft/edgebft/internal/app/wrapper"
+	"github.com/edgebft/edgebft/internal/contract/bundle"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 )
 
 // packedMagic begins an operation in packed form. The last byte of packedMagic is not a valid entry kind, which

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/edgebft/edgebft/internal/app/wrapper"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 )
 
 // marketEntry returns an entry whose body has the layout of a marketplace transaction.

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/edgebft/edgebft/internal/app/undo"
+	"github.com/edgebft/edgebft/internal/contract/undo"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -6,8 +6,8 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"github.com/edgebft/edgebft/internal/app/bundle"
-	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/app/federation"
+	"github.com/edgebft/edgebft/internal/contract/bundle"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -3,7 +3,7 @@
 package market
 
 import (
-	"github.com/edgebft/edgebft/internal/app/usage"
+	"github.com/edgebft/edgebft/internal/contract/usage"
 )
 
 // This file enforces the state budget of version 8 of the rules. budget_charges.go says what counts against it, and

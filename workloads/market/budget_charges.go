@@ -5,7 +5,7 @@ package market
 import (
 	"math"
 
-	"github.com/edgebft/edgebft/internal/app/usage"
+	"github.com/edgebft/edgebft/internal/contract/usage"
 )
 
 // The number of bytes that an object counts against the budget. Each approximates the object's memory on a 64-bit

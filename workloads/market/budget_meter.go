@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/app/usage"
+	"github.com/edgebft/edgebft/internal/contract/usage"
 )
 
 // meter keeps a usage.Index equal to the charges of a state's rows. Like the other indexes, it is derived from the rows,

@@ -3,7 +3,7 @@
 package market
 
 import (
-	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/internal/contract/bundle"
 	"github.com/edgebft/edgebft/protocols"
 )
 

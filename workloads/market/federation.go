@@ -5,7 +5,7 @@ package market
 import (
 	"errors"
 
-	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/app/federation"
 	"github.com/edgebft/edgebft/protocols"
 )
 

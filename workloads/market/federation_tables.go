@@ -6,8 +6,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/app/merkle"
-	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/app/federation"
+	"github.com/edgebft/edgebft/internal/base/merkle"
 )
 
 // Federation returns a view of the ledger's peers (its hub or its sites) and of the payments sent to them. The view is

@@ -9,7 +9,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/app/federation"
 )
 
 // MaxSupply bounds the money supply, so that no sum of amounts overflows.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/edgebft/edgebft/internal/app/usage"
+	"github.com/edgebft/edgebft/internal/contract/usage"
 )
 
 // This file prunes the history of a ledger that has a budget. Such a ledger does not fix the time of pruning when an

@@ -10,7 +10,7 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/app/federation"
 )
 
 // index holds secondary indexes over the tables. It tracks every insertion and removal, including during rollback and

@@ -2,7 +2,7 @@
 
 package market
 
-import "github.com/edgebft/edgebft/internal/federation"
+import "github.com/edgebft/edgebft/internal/app/federation"
 
 // remoteChain returns a random chain id, which usually belongs to a peer that is not frozen.
 func (c *txGenerator) remoteChain() uint32 {

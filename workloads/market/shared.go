@@ -8,7 +8,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/app/usage"
+	"github.com/edgebft/edgebft/internal/contract/usage"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -5,7 +5,7 @@ package market
 import (
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/app/wrapper"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 )
 
 // bundleBytesPerOperation converts the size of a transaction bundle to a number of operations, the unit in which a

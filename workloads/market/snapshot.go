@@ -10,8 +10,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/app/merkle"
-	"github.com/edgebft/edgebft/internal/app/view"
+	"github.com/edgebft/edgebft/internal/base/merkle"
+	"github.com/edgebft/edgebft/internal/contract/view"
 )
 
 // snapshotMagic begins every snapshot.

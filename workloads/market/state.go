@@ -5,8 +5,8 @@ package market
 import (
 	"fmt"
 
-	"github.com/edgebft/edgebft/internal/app/merkle"
-	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/app/federation"
+	"github.com/edgebft/edgebft/internal/base/merkle"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -7,7 +7,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/app/merkle"
+	"github.com/edgebft/edgebft/internal/base/merkle"
 )
 
 // table is one table of the state: rows by key, an undo journal, and the set of rows that changed since the Merkle tree

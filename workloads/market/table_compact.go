@@ -2,7 +2,7 @@
 
 package market
 
-import "github.com/edgebft/edgebft/internal/app/usage"
+import "github.com/edgebft/edgebft/internal/contract/usage"
 
 const (
 	// A ledger with a budget looks for a table to compact after this many operations.

@@ -2,7 +2,7 @@
 
 package market
 
-import "github.com/edgebft/edgebft/internal/app/merkle"
+import "github.com/edgebft/edgebft/internal/base/merkle"
 
 // Tree is the sparse Merkle tree over the state, with each leaf at its shallowest unique depth:
 //

@@ -7,7 +7,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/app/merkle"
+	"github.com/edgebft/edgebft/internal/base/merkle"
 )
 
 // sharedTree is one Merkle tree for all copies of a Template. Each copy executes its own transactions and encodes the

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/format/csvtable"
+	"github.com/edgebft/edgebft/internal/base/csvtable"
 )
 
 // minSerialDigits is the minimum length at which a number is treated as a serial number, such as an IMEI, instead of a

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/format/csvtable"
+	"github.com/edgebft/edgebft/internal/base/csvtable"
 )
 
 // dateOrders lists the possible orders of year, month and day in a date. Each is written as the suffix that selects it

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/format/csvtable"
+	"github.com/edgebft/edgebft/internal/base/csvtable"
 )
 
 // timeColumnBaseNames holds groups of timestamp column names, by descending priority. A group applies only if the table

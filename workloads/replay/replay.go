@@ -28,7 +28,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/format/csvtable"
+	"github.com/edgebft/edgebft/internal/base/csvtable"
 	"github.com/edgebft/edgebft/protocols"
 )
 

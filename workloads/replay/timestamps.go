@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/format/csvtable"
+	"github.com/edgebft/edgebft/internal/base/csvtable"
 )
 
 // unitSuffixes lists the unit suffixes of a time column's name. Each unit is a thousandth of the previous unit.

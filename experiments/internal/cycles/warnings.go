@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/doubt"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/workloads/arrival"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/federation"
-	"github.com/edgebft/edgebft/internal/federation/hostile"
-	"github.com/edgebft/edgebft/internal/federation/relay"
+	"github.com/edgebft/edgebft/internal/app/federation"
+	"github.com/edgebft/edgebft/internal/app/federation/hostile"
+	"github.com/edgebft/edgebft/internal/app/federation/relayer"
 	"github.com/edgebft/edgebft/internal/measure/portalsim"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -198,7 +198,7 @@ func (a *actor) administer() {
 // tamperWithRelayMessage lets each portal attack that is currently active alter a message between a site and the hub's
 // first portal. It always returns true, so the message is delivered.
 func (c *Check) tamperWithRelayMessage(site int, m *portalsim.Message) bool {
-	if q, err := relay.DecodeRequest(m.Body); err == nil && !m.IsResponse {
+	if q, err := relayer.DecodeRequest(m.Body); err == nil && !m.IsResponse {
 		c.Reach(caseStandbyTookOver, m.SitePortal+m.HubPortal > 0 && len(q.Op) > 0)
 	}
 	for _, a := range c.actors {
@@ -211,10 +211,10 @@ func (c *Check) tamperWithRelayMessage(site int, m *portalsim.Message) bool {
 
 func (a *actor) tamper(m *portalsim.Message) (changed bool) {
 	if !m.IsResponse {
-		q, _ := relay.DecodeRequest(m.Body) // a correct relay has encoded it
+		q, _ := relayer.DecodeRequest(m.Body) // a correct relay has encoded it
 		changed = a.portal.Request(a.Kind, q)
 		m.Body = q.Encode()
-	} else if response, err := relay.DecodeResponse(m.Body); err == nil {
+	} else if response, err := relayer.DecodeResponse(m.Body); err == nil {
 		changed = a.portal.Response(a.Kind, response)
 		m.Body = response.Encode()
 	}

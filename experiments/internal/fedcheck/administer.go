@@ -5,7 +5,7 @@ package fedcheck
 import (
 	"math/rand/v2"
 
-	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/app/federation"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 

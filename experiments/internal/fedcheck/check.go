@@ -16,10 +16,10 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/internal/fedsim"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/federation"
-	"github.com/edgebft/edgebft/internal/federation/audit"
-	"github.com/edgebft/edgebft/internal/federation/bugs"
-	"github.com/edgebft/edgebft/internal/federation/hostile"
+	"github.com/edgebft/edgebft/internal/app/federation"
+	"github.com/edgebft/edgebft/internal/app/federation/audit"
+	"github.com/edgebft/edgebft/internal/app/federation/bugs"
+	"github.com/edgebft/edgebft/internal/app/federation/hostile"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -8,12 +8,12 @@ import (
 	"math/rand/v2"
 
 	"github.com/edgebft/edgebft/experiments/internal/fedsim"
+	"github.com/edgebft/edgebft/internal/app/federation"
+	"github.com/edgebft/edgebft/internal/app/federation/audit"
+	"github.com/edgebft/edgebft/internal/app/federation/bugs"
+	"github.com/edgebft/edgebft/internal/app/federation/hostile"
+	"github.com/edgebft/edgebft/internal/app/federation/relayer"
 	"github.com/edgebft/edgebft/internal/app/marketmodel"
-	"github.com/edgebft/edgebft/internal/federation"
-	"github.com/edgebft/edgebft/internal/federation/audit"
-	"github.com/edgebft/edgebft/internal/federation/bugs"
-	"github.com/edgebft/edgebft/internal/federation/hostile"
-	"github.com/edgebft/edgebft/internal/federation/relay"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -61,7 +61,7 @@ func (l *Ledger) Witness(j *marketmodel.Judge, kernel *netsim.Config) protocols.
 }
 
 // attach makes j the ledger's final state, and returns the application that executes and audits its operations.
-func (l *Ledger) attach(j *marketmodel.Judge, books *audit.Ledger, kernel *netsim.Config, source func() *relay.Source) *application {
+func (l *Ledger) attach(j *marketmodel.Judge, books *audit.Ledger, kernel *netsim.Config, source func() *relayer.Source) *application {
 	l.finalState, l.judge, l.kernel = j.State, j, kernel
 	l.attackerView = hostile.Ledger{
 		View: j.Federation(), Source: source, Account: l.Spare.Account, Key: l.Spare.Scheme.Public(l.Spare.Seed),

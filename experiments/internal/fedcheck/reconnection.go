@@ -5,8 +5,8 @@ package fedcheck
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/federation"
-	"github.com/edgebft/edgebft/internal/federation/relay"
+	"github.com/edgebft/edgebft/internal/app/federation"
+	"github.com/edgebft/edgebft/internal/app/federation/relayer"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -86,7 +86,7 @@ func (c *Check) relay(from, to *Ledger) {
 	if s == nil || row == nil {
 		return
 	}
-	at := relay.Cursor{Epoch: row.Epoch, Packets: row.In.Count, Acks: row.Acked, Frozen: row.Frozen}
+	at := relayer.Cursor{Epoch: row.Epoch, Packets: row.In.Count, Acks: row.Acked, Frozen: row.Frozen}
 	if op := s.Next(to.Chain, at, oneOf(c.random, 2, federation.MaxPackets, federation.MaxPackets), true); op != nil {
 		to.submit(c.random, op)
 	}

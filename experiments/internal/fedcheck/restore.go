@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/internal/fedsim"
+	"github.com/edgebft/edgebft/internal/app/federation"
+	"github.com/edgebft/edgebft/internal/app/federation/audit"
+	"github.com/edgebft/edgebft/internal/app/federation/relayer"
 	"github.com/edgebft/edgebft/internal/app/marketmodel"
-	"github.com/edgebft/edgebft/internal/federation"
-	"github.com/edgebft/edgebft/internal/federation/audit"
-	"github.com/edgebft/edgebft/internal/federation/relay"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -32,7 +32,7 @@ type replacement struct {
 	from   *backup
 	index  int // of the hub or site
 	app    *application
-	source relay.Source
+	source relayer.Source
 }
 
 // backUpAndRestore performs the action Restore.
@@ -66,7 +66,7 @@ func (c *Check) restore(index int, b *backup, random *rand.Rand) error {
 	r, kernel := l.replacement, new(*old.kernel)
 	kernel.Cluster = uint64(chain)
 	r.app = l.attach(judge, books, kernel, l.certifiedSource)
-	r.source = relay.Source{
+	r.source = relayer.Source{
 		View: judge.Federation(), Cluster: kernel.Cluster, Founding: l.attackerView.Public.Record(0, 1+random.IntN(3), 0),
 	}
 	c.Auditor.Replace(old.Chain, books)
@@ -111,7 +111,7 @@ func (l *Ledger) replay(operations int) (j *marketmodel.Judge, books *audit.Ledg
 }
 
 // certifiedSource returns the current state of a restored ledger.
-func (l *Ledger) certifiedSource() *relay.Source {
+func (l *Ledger) certifiedSource() *relayer.Source {
 	s := &l.replacement.source
 	number, version := uint64(len(s.Links)), l.finalState.Version()
 	if c := s.Certificate; c == nil || c.Applied != version || c.Epoch != number {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/federation"
-	"github.com/edgebft/edgebft/internal/federation/relay"
+	"github.com/edgebft/edgebft/internal/app/federation"
+	"github.com/edgebft/edgebft/internal/app/federation/relayer"
 	"github.com/edgebft/edgebft/internal/measure/portalsim"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
@@ -92,7 +92,7 @@ func (l *Ledger) onExecuted(now protocols.Time, app protocols.Application, tx, r
 
 // Source returns the ledger's latest certified state. Call it between two steps. It returns nil while all portals are
 // still catching up after a restart.
-func (l *Ledger) Source() *relay.Source {
+func (l *Ledger) Source() *relayer.Source {
 	for i := range l.Portals {
 		if l.Portals[i].Applied() >= l.maxApplied {
 			return l.Portals[i].Source()

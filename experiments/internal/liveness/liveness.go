@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/measure/clienttap"
+	"github.com/edgebft/edgebft/internal/contract/clienttap"
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/protocols"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/stats"
-	"github.com/edgebft/edgebft/internal/format/safecsv"
+	"github.com/edgebft/edgebft/internal/base/safecsv"
 )
 
 // File is the content of a CSV file and of the LaTeX file with the same name.

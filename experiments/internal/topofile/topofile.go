@@ -12,9 +12,9 @@ import (
 	"syscall"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/format/csvtable"
-	"github.com/edgebft/edgebft/internal/format/pings"
-	"github.com/edgebft/edgebft/internal/system/bounded"
+	"github.com/edgebft/edgebft/internal/base/bounded"
+	"github.com/edgebft/edgebft/internal/base/csvtable"
+	"github.com/edgebft/edgebft/internal/base/pings"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 

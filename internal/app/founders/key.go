@@ -12,9 +12,9 @@ import (
 	"os"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
-	"github.com/edgebft/edgebft/internal/system/bounded"
-	"github.com/edgebft/edgebft/internal/system/hidden"
+	"github.com/edgebft/edgebft/internal/base/bounded"
+	"github.com/edgebft/edgebft/internal/base/hidden"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )

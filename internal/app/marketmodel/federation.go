@@ -5,7 +5,7 @@ package marketmodel
 import (
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/app/federation"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 

@@ -3,7 +3,7 @@
 package marketmodel
 
 import (
-	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/app/federation"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 

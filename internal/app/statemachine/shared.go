@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// This file has the helpers for calling user code. Both the adapter and package store use them.
+// This file has the helpers for calling user code. Both the adapter and package kvstore use them.
 
 // LimitResult replaces the result of an operation that exceeded a limit of the store. It must never change.
 const LimitResult = "edgebft: a key exceeds 1024 bytes or a value exceeds 1048576 bytes; the operation had no effect"

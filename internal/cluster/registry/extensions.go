@@ -10,8 +10,8 @@ import (
 
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/abstract/composition"
-	"github.com/edgebft/edgebft/internal/app/store"
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/app/kvstore"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
@@ -118,7 +118,7 @@ func (o *Own) Check() error {
 		}
 	}
 	taken, _ = workloads.Names()
-	taken = append(taken, store.PutsName)
+	taken = append(taken, kvstore.PutsName)
 	for i := range o.Applications {
 		a := &o.Applications[i]
 		if err := reserveName("application", a.Name, &taken); err != nil {

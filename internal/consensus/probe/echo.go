@@ -3,7 +3,7 @@
 package probe
 
 //go:generate go tool -modfile=../../../tools/go.mod msgp -file=echo.go -o=echo_gen.go -tests=false -io=false
-//go:generate go run github.com/edgebft/edgebft/internal/format/canonical/strict echo_gen.go
+//go:generate go run github.com/edgebft/edgebft/internal/base/canonical/strictgen echo_gen.go
 
 //msgp:tuple Echo
 //msgp:limit arrays:65536 maps:0

@@ -3,7 +3,7 @@
 package probe
 
 import (
-	"github.com/edgebft/edgebft/internal/format/canonical"
+	"github.com/edgebft/edgebft/internal/base/canonical"
 	"github.com/tinylib/msgp/msgp"
 )
 

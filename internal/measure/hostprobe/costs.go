@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"github.com/edgebft/edgebft/experiments/floor"
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/base/disk"
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 

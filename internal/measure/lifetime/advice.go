@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/usage"
+	"github.com/edgebft/edgebft/internal/contract/usage"
 )
 
 // What a board holds. The tests compare these values with the marketplace's.

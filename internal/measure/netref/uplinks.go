@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/format/ratetrace"
+	"github.com/edgebft/edgebft/internal/base/ratetrace"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 

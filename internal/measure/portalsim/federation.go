@@ -5,15 +5,15 @@ package portalsim
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/batcher"
-	"github.com/edgebft/edgebft/internal/federation"
-	"github.com/edgebft/edgebft/internal/federation/relay"
+	"github.com/edgebft/edgebft/internal/app/federation"
+	"github.com/edgebft/edgebft/internal/app/federation/relayer"
+	"github.com/edgebft/edgebft/internal/contract/batcher"
 	"github.com/edgebft/edgebft/protocols"
 )
 
 // Step is how long the simulations of a federation's ledgers run independently. After each step, [Uplink.Swap]
 // exchanges their messages.
-const Step = relay.PollInterval
+const Step = relayer.PollInterval
 
 // Federation connects the portals of one simulation to other ledgers.
 type Federation struct {
@@ -31,12 +31,12 @@ type Federation struct {
 // restarts.
 type Handle struct {
 	ledger    *ledger
-	source    func() *relay.Source
+	source    func() *relayer.Source
 	queuedOps [][]byte
 }
 
 // Source returns the portal's certified state. A crashed portal's state stays unchanged until its restart.
-func (h *Handle) Source() *relay.Source { return h.source() }
+func (h *Handle) Source() *relayer.Source { return h.source() }
 
 // Applied returns the number of operations in the portal's certified state.
 func (h *Handle) Applied() uint64 { return h.ledger.certificate.Applied }
@@ -81,9 +81,9 @@ func newRelayService(p *portal, index int) *relayService {
 	return r
 }
 
-func (r *relayService) source() *relay.Source {
+func (r *relayService) source() *relayer.Source {
 	l := r.portal.ledger
-	return &relay.Source{
+	return &relayer.Source{
 		View: l.app.(federatedApp).Federation(), Certificate: &l.certificate,
 		Cluster: r.Founding.Cluster, Founding: r.Founding.Record, Links: r.portal.Links(),
 	}

@@ -6,8 +6,8 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/batcher"
-	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/internal/contract/batcher"
+	"github.com/edgebft/edgebft/internal/contract/bundle"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )

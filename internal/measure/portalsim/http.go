@@ -5,7 +5,7 @@ package portalsim
 import (
 	"encoding/binary"
 
-	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/internal/contract/bundle"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
 	"github.com/edgebft/edgebft/workloads/market"

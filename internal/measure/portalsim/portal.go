@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/batcher"
-	"github.com/edgebft/edgebft/internal/app/bundle"
-	"github.com/edgebft/edgebft/internal/app/clockview"
+	"github.com/edgebft/edgebft/internal/contract/batcher"
+	"github.com/edgebft/edgebft/internal/contract/bundle"
+	"github.com/edgebft/edgebft/internal/contract/clockview"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/agents"

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/federation/relay"
+	"github.com/edgebft/edgebft/internal/app/federation/relayer"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
@@ -19,7 +19,7 @@ var errTimeout = errors.New("the exchange timed out")
 
 // relayLink is a site portal's relay to one portal of the hub.
 type relayLink struct {
-	*relay.Relay
+	*relayer.Relay
 	exchangeNumber uint64 // identifies the request in progress; 0 if there is none
 	answered       bool
 	deadline       protocols.Time
@@ -30,7 +30,7 @@ type relayLink struct {
 func (r *relayService) startLinks() {
 	hubs := len(r.Uplink.hub)
 	for hub := range hubs {
-		r.links = append(r.links, &relayLink{Relay: relay.New(relay.Rank(r.ownPortalIndex, len(r.Portals), hub, hubs))})
+		r.links = append(r.links, &relayLink{Relay: relayer.New(relayer.Rank(r.ownPortalIndex, len(r.Portals), hub, hubs))})
 	}
 	steps := time.Duration(5 + r.timerEnv.Rand().IntN(10))
 	r.timerEnv.SetTimer(timeToNextStep(r.timerEnv.Now())+steps*Step-pollLeadTime, timerPoll, 0)
@@ -45,7 +45,7 @@ func (r *relayService) poll() {
 		}
 		if q := l.Poll(now, source); q != nil {
 			r.chargeCPU(q.Op)
-			l.exchangeNumber, l.answered, l.deadline = r.Uplink.post(r.ownPortalIndex, hub, q.Encode()), false, now.Add(relay.Timeout)
+			l.exchangeNumber, l.answered, l.deadline = r.Uplink.post(r.ownPortalIndex, hub, q.Encode()), false, now.Add(relayer.Timeout)
 		}
 	}
 }
@@ -56,9 +56,9 @@ func (r *relayService) readResponses() {
 		if l.exchangeNumber != m.number || l.answered {
 			continue
 		}
-		l.answered, l.deadline = true, r.timerEnv.Now().Add(relay.Timeout)
+		l.answered, l.deadline = true, r.timerEnv.Now().Add(relayer.Timeout)
 		var op []byte
-		response, err := relay.DecodeResponse(m.Body)
+		response, err := relayer.DecodeResponse(m.Body)
 		if err == nil {
 			r.chargeCPU(response.Op)
 			op, err = l.OnResponse(r.source(), response, r.timerEnv.Auth().VerifyApp)
@@ -81,8 +81,8 @@ func (r *relayService) serve(from protocols.NodeID, number uint64, body []byte) 
 	respond := func(body []byte, size int) {
 		r.portal.env.Send(from, &gateway.Answer{Number: number, Result: encodeBody([][]byte{body}, relayResponseHeaderBytes+size)})
 	}
-	var admitted *relay.Admitted
-	request, err := relay.DecodeRequest(body)
+	var admitted *relayer.Admitted
+	request, err := relayer.DecodeRequest(body)
 	if err == nil {
 		r.chargeCPU(request.Op)
 		admitted, err = r.source().Admit(request, r.timerEnv.Auth().VerifyApp)

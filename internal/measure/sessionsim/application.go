@@ -6,8 +6,8 @@ import (
 	"encoding/binary"
 	"strconv"
 
-	"github.com/edgebft/edgebft/internal/app/device"
-	"github.com/edgebft/edgebft/internal/app/store"
+	"github.com/edgebft/edgebft/internal/app/kvstore"
+	"github.com/edgebft/edgebft/internal/contract/device"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
 )
@@ -26,7 +26,7 @@ const (
 // App returns an application that keeps a journal of the operations that devices have executed. It has no load
 // generator, because each device chooses its own operations.
 func App() workloads.App {
-	app := store.App(AppName, apply, nil, nil)
+	app := kvstore.App(AppName, apply, nil, nil)
 	app.Doc = "devices with signed sessions behind gateways; for edgebft check only"
 	newStore := app.NewApplication
 	app.NewApplication = func(s *workloads.Spec, env *workloads.Env, o protocols.Options) protocols.Application {
@@ -64,7 +64,7 @@ func decodeCount(value []byte) uint64 {
 	return binary.BigEndian.Uint64(value)
 }
 
-func apply(tx *store.Tx, op []byte) []byte {
+func apply(tx *kvstore.Tx, op []byte) []byte {
 	if tx.Caller() == "" {
 		return []byte(unsignedResult)
 	}

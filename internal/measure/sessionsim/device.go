@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/device"
+	"github.com/edgebft/edgebft/internal/contract/device"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/device"
+	"github.com/edgebft/edgebft/internal/contract/device"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -6,9 +6,9 @@ import (
 	"bytes"
 	"math/rand/v2"
 
-	"github.com/edgebft/edgebft/internal/app/bundle"
-	"github.com/edgebft/edgebft/internal/app/device"
-	"github.com/edgebft/edgebft/internal/app/opbatch"
+	"github.com/edgebft/edgebft/internal/contract/bundle"
+	"github.com/edgebft/edgebft/internal/contract/device"
+	"github.com/edgebft/edgebft/internal/contract/opbatch"
 	"github.com/edgebft/edgebft/protocols"
 )
 

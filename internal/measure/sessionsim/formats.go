@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"github.com/edgebft/edgebft/internal/app/device"
+	"github.com/edgebft/edgebft/internal/contract/device"
 )
 
 // The model's own copy of the stored formats and limits. It does not follow the packages device and opbatch, so that a

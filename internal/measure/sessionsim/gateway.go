@@ -5,8 +5,8 @@ package sessionsim
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/batcher"
-	"github.com/edgebft/edgebft/internal/app/opbatch"
+	"github.com/edgebft/edgebft/internal/contract/batcher"
+	"github.com/edgebft/edgebft/internal/contract/opbatch"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )

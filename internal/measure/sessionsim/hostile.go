@@ -5,7 +5,7 @@ package sessionsim
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/batcher"
+	"github.com/edgebft/edgebft/internal/contract/batcher"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/app/device"
+	"github.com/edgebft/edgebft/internal/contract/device"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -26,8 +26,8 @@ var ownFileReaders = strings.Fields(`
 	experiments/node/check.go experiments/node/follower_files.go experiments/node/leaves.go experiments/remote/bench.go
 	experiments/remote/gateway.go experiments/remote/service_check.go experiments/store/
 	internal/cli/portalchannelprice.go internal/cli/portaldemo internal/cluster/epochs.go internal/cluster/gossip.go
-	internal/cluster/key_rotation.go internal/cluster/predecessor.go internal/format/canonical/strict/
-	internal/measure/portalload/ internal/system/platform/ internal/system/proc/ internal/tools/
+	internal/cluster/key_rotation.go internal/cluster/predecessor.go internal/base/canonical/strictgen/
+	internal/measure/portalload/ internal/base/platform/ internal/base/proc/ internal/tools/
 	netsim/profile/measure.go nettcp/ portal/internal/portaltest/ protocols/raft/native/
 `)
 
@@ -52,7 +52,7 @@ func TestFilesThatUsersNameAreReadWithABound(t *testing.T) {
 			}
 		}
 		t.Errorf("%s: %s has no size limit; use %s, or add the source to ownFileReaders if no user names the file",
-			path, call, boundedReads)
+			path, call, "internal/base/bounded")
 		return nil
 	}))
 	for _, prefix := range ownFileReaders {

@@ -84,7 +84,7 @@ func TestCheckImport(t *testing.T) {
 		{"cmd/edgebft", "", true},
 		{"cmd/edgebftd", "experiments/node", true},
 		{"internal/cluster", "experiments/node", false},
-		{"internal/service/clusterclient", "experiments/node", false},
+		{"internal/cluster/clusterclient", "experiments/node", false},
 		{"client", "experiments/catalog", false},
 		{"cmd/edgebftd", "", false},
 		{"internal/cli", "experiments/lab", true},
@@ -92,13 +92,20 @@ func TestCheckImport(t *testing.T) {
 		{"cmd/edgebft", "netsim", false},
 		{"cmd/edgebft", "gonum.org/v1/plot", false},
 		{"test/conformance", "netsim", true},
+		{"internal/base/disk", "internal/contract/view", false},
+		{"internal/app/kvstore", "internal/cluster", false},
+		{"internal/server/httpgateway", "experiments/exit", true},
+		{"internal/server/httpgateway", "experiments/deploy", false},
+		{"portal/internal/api", "netsim", false},
+		{"portal/internal/api", "experiments/run", false},
+		{"experiments/lab", "internal/harness/testenv", false},
 		{"util", "fmt", false}, // belongs to no layer
 	}
 	for _, tt := range tests {
 		to := tt.to
 		if to == "" {
 			to = Module
-		} else if layerOf(to) != nil {
+		} else if layerOf(to) >= 0 {
 			to = Module + "/" + to
 		}
 		why := CheckImport(Module+"/"+tt.from, to)

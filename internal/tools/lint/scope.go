@@ -13,7 +13,7 @@ import (
 const Module = "github.com/edgebft/edgebft"
 
 // deterministicTrees lists the package trees whose code affects a simulated run.
-var deterministicTrees = []string{"abstract", "internal/federation", "internal/app/batcher", "internal/app/bundle", "internal/app/clockview", "internal/app/device", "internal/app/opbatch", "internal/app/merkle", "internal/consensus/backoff", "internal/consensus/divergence", "internal/consensus/budget", "internal/consensus/pacing", "internal/follow", "internal/measure/jitter", "internal/measure/portalsim", "internal/measure/sessionsim", "internal/consensus/mutation", "internal/consensus/probe", "internal/consensus/stealth", "internal/consensus/zoo", "netsim", "pag", "protocols", "rbft", "workloads", "xpaxos"}
+var deterministicTrees = []string{"abstract", "internal/app/federation", "internal/contract/batcher", "internal/contract/bundle", "internal/contract/clockview", "internal/contract/device", "internal/contract/opbatch", "internal/base/merkle", "internal/consensus/backoff", "internal/consensus/divergence", "internal/consensus/budget", "internal/consensus/pacing", "internal/follow", "internal/base/jitter", "internal/measure/portalsim", "internal/measure/sessionsim", "internal/consensus/mutation", "internal/consensus/probe", "internal/consensus/stealth", "internal/consensus/zoo", "netsim", "pag", "protocols", "rbft", "workloads", "xpaxos"}
 
 // nativeTrees lists the exceptions inside deterministicTrees: protocols that have their own goroutines and clocks
 // (protocols.Native), and so cannot run in the simulator.

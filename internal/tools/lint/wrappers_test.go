@@ -25,10 +25,10 @@ func TestCSVWritersAndHTTPServersAreSafe(t *testing.T) {
 		}
 		b, err := fs.ReadFile(root, path)
 		if d.Name() != "safecsv.go" && bytes.Contains(b, []byte(`"encoding/csv"`)) && rawCSV.Match(b) {
-			t.Errorf("%s writes CSV without escaping formulas: use internal/format/safecsv", path)
+			t.Errorf("%s writes CSV without escaping formulas: use internal/base/safecsv", path)
 		}
 		if server.Match(b) && !bytes.Contains(b, []byte("ReadTimeout:")) {
-			t.Errorf("%s serves HTTP without a read timeout: use internal/system/httpserver", path)
+			t.Errorf("%s serves HTTP without a read timeout: use internal/base/httpserver", path)
 		}
 		return err
 	}))

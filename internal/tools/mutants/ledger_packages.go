@@ -17,11 +17,11 @@ type ledgerPackage struct {
 
 // ledgerPackages is keyed by directory.
 var ledgerPackages = map[string]ledgerPackage{
-	"internal/app/bundle":       {},
-	"internal/app/device":       {testsIn: "internal/app/store"},
-	"internal/app/store":        {files: []string{"devices.go"}},
-	"internal/federation":       {protocol: "federation"},
-	"internal/federation/relay": {testsIn: "internal/federation", protocol: "federation"},
+	"internal/contract/bundle":        {},
+	"internal/contract/device":        {testsIn: "internal/app/kvstore"},
+	"internal/app/kvstore":            {files: []string{"devices.go"}},
+	"internal/app/federation":         {protocol: "federation"},
+	"internal/app/federation/relayer": {testsIn: "internal/app/federation", protocol: "federation"},
 }
 
 func (p ledgerPackage) excludes(file string) bool {

@@ -34,9 +34,9 @@ var defaultPackages = []string{
 	"./abstract/...", "./rbft", "./xpaxos", "./protocols/internal/...", "./protocols/aardvark", "./protocols/bullshark",
 	"./protocols/epoch", "./protocols/hotstuff", "./protocols/pbft", "./protocols/prime", "./protocols/raft",
 	"./protocols/smr", "./protocols/spinning", "./protocols/tendermint", "./protocols/kit/...", "./protocols/simplex",
-	"./internal/follow/...", "./internal/service/followhost", "./pag", "./pag/blocks", "./pag/roster",
-	"./internal/app/bundle", "./internal/app/device", "./internal/app/store", "./internal/federation",
-	"./internal/federation/relay",
+	"./internal/follow/...", "./internal/server/followhost", "./pag", "./pag/blocks", "./pag/roster",
+	"./internal/contract/bundle", "./internal/contract/device", "./internal/app/kvstore", "./internal/app/federation",
+	"./internal/app/federation/relayer",
 }
 
 type options struct {

@@ -23,7 +23,7 @@ import (
 var ownFiles = regexp.MustCompile(`^(internal/cli/module/.*|(` + strings.Join([]string{
 	"deploy/systemd", "experiments/(choose/examples|figure|remote/script|report|suite/suites)", "internal/measure/netref",
 	"netsim/(export/page|profile/data|topology/data|topology/shapes)", "portal/internal/page/(html|static)",
-	"abstract/(chain|quorum|zlight)", "internal/(consensus/edge|format/canonical(/strict)?)",
+	"abstract/(chain|quorum|zlight)", "internal/(consensus/edge|base/canonical(/strictgen)?)",
 }, "|") + `)/[^/]*)$`)
 
 // unusualNotices lists, by module, the notices that the search would miss: their names do not match noticeNamePattern,

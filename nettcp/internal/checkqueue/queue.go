@@ -9,7 +9,7 @@ package checkqueue
 import (
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/crypto/edverify"
+	"github.com/edgebft/edgebft/internal/base/edverify"
 	"github.com/edgebft/edgebft/protocols"
 )
 

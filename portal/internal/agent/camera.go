@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/bounded"
+	"github.com/edgebft/edgebft/internal/base/bounded"
 )
 
 // Camera waits for the next frame, and returns it as JPEG or PNG with its capture time.

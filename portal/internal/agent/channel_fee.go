@@ -5,7 +5,7 @@ package agent
 import (
 	"context"
 
-	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/internal/base/httpserver"
 	"github.com/edgebft/edgebft/portal/internal/feelimit"
 	"github.com/edgebft/edgebft/portal/internal/lastseen"
 	"github.com/edgebft/edgebft/workloads/market"

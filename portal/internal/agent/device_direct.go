@@ -15,8 +15,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/system/httpserver"
-	"github.com/edgebft/edgebft/internal/system/netaddr"
+	"github.com/edgebft/edgebft/internal/base/httpserver"
+	"github.com/edgebft/edgebft/internal/base/netaddr"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 	"github.com/edgebft/edgebft/portal/internal/paywall"
 	"github.com/edgebft/edgebft/portal/internal/relay"

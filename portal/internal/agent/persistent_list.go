@@ -9,8 +9,8 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/edgebft/edgebft/internal/system/bounded"
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/base/bounded"
+	"github.com/edgebft/edgebft/internal/base/disk"
 )
 
 // persistentList is a list that is stored in a JSON file. The file is locked, because two processes would overwrite

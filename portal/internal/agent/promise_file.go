@@ -12,8 +12,8 @@ import (
 	"log/slog"
 	"os"
 
-	"github.com/edgebft/edgebft/internal/system/bounded"
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/base/bounded"
+	"github.com/edgebft/edgebft/internal/base/disk"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/system/warn"
+	"github.com/edgebft/edgebft/internal/base/warn"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/warn"
+	"github.com/edgebft/edgebft/internal/base/warn"
 	"github.com/edgebft/edgebft/portal/client"
 )
 

@@ -9,7 +9,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/system/bounded"
+	"github.com/edgebft/edgebft/internal/base/bounded"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/edgebft/edgebft/internal/service/followhost"
+	"github.com/edgebft/edgebft/internal/server/followhost"
 )
 
 // provedAgeHeader is the HTTP header that repeats the value of overview.ProvedAge in every response.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/edgebft/edgebft/internal/federation"
-	"github.com/edgebft/edgebft/internal/federation/relay"
-	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation"
+	"github.com/edgebft/edgebft/internal/app/federation/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation/relayer"
 	"github.com/edgebft/edgebft/portal/internal/exchange"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -53,7 +53,7 @@ func (s *server) addExchangeRoutes() {
 }
 
 func (s *server) serveExchange(w http.ResponseWriter, r *http.Request) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(s.options.Slow + relay.Timeout + s.options.Slow))
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(s.options.Slow + relayer.Timeout + s.options.Slow))
 	response, err := s.answerExchange(r)
 	if err != nil {
 		writeProblem(w, exchangeProblem(err))
@@ -65,14 +65,14 @@ func (s *server) serveExchange(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(body)
 }
 
-func (s *server) answerExchange(r *http.Request) (*relay.Response, error) {
+func (s *server) answerExchange(r *http.Request) (*relayer.Response, error) {
 	var body bytes.Buffer
-	readUpTo := func(size int) (*relay.Request, error) {
+	readUpTo := func(size int) (*relayer.Request, error) {
 		_, failure := body.ReadFrom(io.LimitReader(r.Body, int64(size-body.Len())))
-		request, err := relay.DecodeRequest(body.Bytes())
+		request, err := relayer.DecodeRequest(body.Bytes())
 		return request, errors.Join(failure, err)
 	}
-	head, _ := readUpTo(binary.Size(relay.Query{})) // a malformed request is rate-limited too, and fails below
+	head, _ := readUpTo(binary.Size(relayer.Query{})) // a malformed request is rate-limited too, and fails below
 	client := exchangeLimitKey{s.options.Address(r), head.Peer}
 	refund, wait := s.chargeExchangeLimits(client)
 	if wait > 0 {
@@ -85,7 +85,7 @@ func (s *server) answerExchange(r *http.Request) (*relay.Response, error) {
 				"%d requests above %d bytes from your address are in progress", maxLargeExchanges, largeExchangeBytes)}
 		}
 		defer s.largeExchangeLimits.release(client.address)
-		request, err = readUpTo(relay.MaxMessage + 1)
+		request, err = readUpTo(relayer.MaxMessage + 1)
 	}
 	if err != nil {
 		return nil, err

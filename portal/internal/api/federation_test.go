@@ -25,11 +25,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/federation"
-	"github.com/edgebft/edgebft/internal/federation/fedtest"
-	"github.com/edgebft/edgebft/internal/federation/relay"
+	"github.com/edgebft/edgebft/internal/app/federation"
+	"github.com/edgebft/edgebft/internal/app/federation/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation/fedtest"
+	"github.com/edgebft/edgebft/internal/app/federation/relayer"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
-	"github.com/edgebft/edgebft/internal/service/fedapi"
 	"github.com/edgebft/edgebft/portal/internal/exchange"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
@@ -129,7 +129,7 @@ func (m *federatedPortal) forgeDelivery(hub *federatedPortal, acks uint64, packe
 
 func (m *federatedPortal) requireExchangeStatus(status int, peer uint32, op []byte) {
 	m.Helper()
-	request := relay.Request{Query: relay.Query{Peer: peer, Chain: hubChain}, Op: op}
+	request := relayer.Request{Query: relayer.Query{Peer: peer, Chain: hubChain}, Op: op}
 	m.requireStatus(status, "POST", fedapi.ExchangePath, string(request.Encode()))
 }
 
@@ -149,7 +149,7 @@ func TestExchangeSubmitsOnlyValidOperations(t *testing.T) {
 	d.Certificate.Signatures[1][0]++
 	hub.requireExchangeStatus(403, siteChain, d.Encode())
 	hub.requireExchangeStatus(400, siteChain, valid[:len(valid)-1])
-	hub.requireExchangeStatus(400, siteChain, make([]byte, relay.MaxMessage))
+	hub.requireExchangeStatus(400, siteChain, make([]byte, relayer.MaxMessage))
 	hub.requireExchangeStatus(400, siteChain, hub.signedTx(owner, &market.Transfer{To: buyer}))
 	hub.requireExchangeStatus(404, 99, valid)
 	site.requireExchangeStatus(409, siteChain, nil)
@@ -166,8 +166,8 @@ func TestExchangeSubmitsOnlyValidOperations(t *testing.T) {
 func TestExchangeSubmitsConcurrentDuplicatesOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hub, site := newFederation(t)
-		request := &relay.Request{
-			Query: relay.Query{Peer: siteChain, Chain: hubChain},
+		request := &relayer.Request{
+			Query: relayer.Query{Peer: siteChain, Chain: hubChain},
 			Op:    site.forgeDelivery(hub, 0, site.pay(5)).Encode(),
 		}
 		var submitted atomic.Int32

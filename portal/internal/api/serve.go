@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation/fedapi"
 )
 
 // ServeHTTP applies the middleware to a request, and then routes it.

@@ -19,7 +19,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/internal/base/httpserver"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 

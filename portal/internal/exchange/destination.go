@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/federation/relay"
-	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation/relayer"
 )
 
 const (
@@ -97,7 +97,7 @@ func (u *Uplink) lookUpSites(ctx context.Context, hub uint32, sites ...uint32) f
 
 func (h *hubPortal) lookUp(ctx context.Context, hub uint32, sites []uint32) fedapi.Destination {
 	for _, site := range sites {
-		switch response, err := h.call(ctx, &relay.Request{Query: relay.Query{Peer: site, Chain: hub}}); {
+		switch response, err := h.call(ctx, &relayer.Request{Query: relayer.Query{Peer: site, Chain: hub}}); {
 		case errors.Is(err, errSiteNotRegistered):
 			return refusedDestination("%v", err)
 		case err != nil:

@@ -17,8 +17,8 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/edgebft/edgebft/internal/federation/relay"
-	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation/relayer"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -41,18 +41,18 @@ type hubPortal struct {
 func newHubPortal(base *url.URL, roots *x509.CertPool) *hubPortal {
 	transport := &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         (&net.Dialer{Timeout: relay.Timeout}).DialContext,
+		DialContext:         (&net.Dialer{Timeout: relayer.Timeout}).DialContext,
 		TLSClientConfig:     &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
-		TLSHandshakeTimeout: relay.Timeout, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10,
+		TLSHandshakeTimeout: relayer.Timeout, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10,
 	}
 	return &hubPortal{baseURL: base, transport: transport, client: http.Client{
-		Timeout: relay.Timeout, Transport: transport,
+		Timeout: relayer.Timeout, Transport: transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 }
 
 // call sends a request to the portal. If the request fails on its way through a proxy, the error names the proxy.
-func (h *hubPortal) call(ctx context.Context, r *relay.Request) (*relay.Response, error) {
+func (h *hubPortal) call(ctx context.Context, r *relayer.Request) (*relayer.Response, error) {
 	response, err := h.post(ctx, r)
 	if err == nil || errors.Is(err, errSiteNotRegistered) {
 		return response, err
@@ -63,7 +63,7 @@ func (h *hubPortal) call(ctx context.Context, r *relay.Request) (*relay.Response
 	return nil, err
 }
 
-func (h *hubPortal) post(ctx context.Context, r *relay.Request) (*relay.Response, error) {
+func (h *hubPortal) post(ctx context.Context, r *relayer.Request) (*relayer.Response, error) {
 	target := h.baseURL.JoinPath(fedapi.ExchangePath).String()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(r.Encode()))
 	if err != nil {
@@ -80,7 +80,7 @@ func (h *hubPortal) post(ctx context.Context, r *relay.Request) (*relay.Response
 		return nil, err
 	}
 	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, relay.MaxMessage+1))
+	body, err := io.ReadAll(io.LimitReader(response.Body, relayer.MaxMessage+1))
 	if err != nil {
 		return nil, err
 	}
@@ -106,10 +106,10 @@ func (h *hubPortal) post(ctx context.Context, r *relay.Request) (*relay.Response
 // decodeHubResponse decodes the body of a successful exchange. It returns false if another server has sent the body.
 // The message has no magic number, and some servers label any text as binary. Therefore the function also requires that
 // the message's Boolean fields are encoded as 0 or 1, which excludes text.
-func decodeHubResponse(contentType string, body []byte) (*relay.Response, bool) {
-	response, err := relay.DecodeResponse(body)
+func decodeHubResponse(contentType string, body []byte) (*relayer.Response, bool) {
+	response, err := relayer.DecodeResponse(body)
 	if err != nil || contentType != "" && !strings.HasPrefix(contentType, "application/octet-stream") {
 		return nil, false
 	}
-	return response, bytes.HasPrefix(body, (&relay.Response{Report: response.Report}).Encode())
+	return response, bytes.HasPrefix(body, (&relayer.Response{Report: response.Report}).Encode())
 }

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/federation/relay"
-	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation/relayer"
 )
 
 // serveBody starts a server that answers every request with status 200 and the given body.
@@ -27,7 +27,7 @@ func serveBody(t *testing.T, contentType, body string) *url.URL {
 }
 
 func TestWebPageDoesNotPassForTheHub(t *testing.T) {
-	page, report := strings.Repeat("<p>Top up your balance.</p>", 10), string(new(relay.Response).Encode())
+	page, report := strings.Repeat("<p>Top up your balance.</p>", 10), string(new(relayer.Response).Encode())
 	for _, c := range []struct {
 		contentType, body string
 		isHub             bool
@@ -47,7 +47,7 @@ func TestWebPageDoesNotPassForTheHub(t *testing.T) {
 		}
 		require.Equal(t, fedapi.DestinationUnchecked, state, c)
 		require.Zero(t, h.confirmedHubChainID.Load(), c)
-		_, err := h.call(t.Context(), new(relay.Request))
+		_, err := h.call(t.Context(), new(relayer.Request))
 		require.ErrorContains(t, err, "not the response of a hub", c)
 	}
 }
@@ -55,14 +55,14 @@ func TestWebPageDoesNotPassForTheHub(t *testing.T) {
 func TestUplinkUsesAndNamesTheProxy(t *testing.T) {
 	h := newHubPortal(&url.URL{Scheme: "http", Host: "hub.invalid"}, nil)
 	require.NotNil(t, h.transport.Proxy) // net/http reads the environment only once, so the test cannot set it
-	h.transport.Proxy = http.ProxyURL(serveBody(t, "application/octet-stream", string(new(relay.Response).Encode())))
-	_, err := h.call(t.Context(), new(relay.Request))
+	h.transport.Proxy = http.ProxyURL(serveBody(t, "application/octet-stream", string(new(relayer.Response).Encode())))
+	_, err := h.call(t.Context(), new(relayer.Request))
 	require.NoError(t, err)
 
 	proxy := serveBody(t, "text/html", "This site is blocked.")
 	proxy.User = url.UserPassword("user", "secret")
 	h.transport.Proxy = http.ProxyURL(proxy)
-	_, err = h.call(t.Context(), new(relay.Request))
+	_, err = h.call(t.Context(), new(relayer.Request))
 	require.ErrorContains(t, err, "through the proxy "+proxy.Host)
 	require.ErrorContains(t, err, "This site is blocked.")
 	require.NotContains(t, err.Error(), "secret")

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package exchange carries the federation's relay protocol (package relay) between ledgers over HTTP. The portal of a
+// Package exchange carries the federation's relay protocol (package relayer) between ledgers over HTTP. The portal of a
 // site sends requests to its hub through an [Uplink]. Every portal answers such requests with [Local.Serve].
 package exchange
 
@@ -10,9 +10,9 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/edgebft/edgebft/internal/federation"
-	"github.com/edgebft/edgebft/internal/federation/relay"
-	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation"
+	"github.com/edgebft/edgebft/internal/app/federation/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation/relayer"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -38,14 +38,14 @@ type Local struct {
 	peerLocks sync.Map // a semaphore per registered peer, held while one of its operations is in flight
 }
 
-// epochOnlySource returns a relay.Source that has the epoch history but no ledger state.
-func (l *Local) epochOnlySource() *relay.Source {
+// epochOnlySource returns a relayer.Source that has the epoch history but no ledger state.
+func (l *Local) epochOnlySource() *relayer.Source {
 	founding, links := l.Epochs()
-	return &relay.Source{Cluster: l.Cluster, Founding: founding, Links: links}
+	return &relayer.Source{Cluster: l.Cluster, Founding: founding, Links: links}
 }
 
 // withSource calls f with exclusive access to a trusted, certified state.
-func (l *Local) withSource(f func(*relay.Source)) error {
+func (l *Local) withSource(f func(*relayer.Source)) error {
 	s := l.epochOnlySource()
 	if !l.Ledger.ViewCertified(func(v *ledger.View) {
 		s.View, s.Certificate = v.Federation(), &v.Certificate
@@ -73,9 +73,9 @@ func (c *peerCopy) Peer(k federation.Pair) *federation.Peer {
 	return c.row
 }
 
-// sourceForPeer returns a relay.Source that holds only one peer's record. That is enough to verify the peer's
+// sourceForPeer returns a relayer.Source that holds only one peer's record. That is enough to verify the peer's
 // operations, but not to build proofs.
-func (l *Local) sourceForPeer(peer uint32) (*relay.Source, error) {
+func (l *Local) sourceForPeer(peer uint32) (*relayer.Source, error) {
 	s, c, certified := l.epochOnlySource(), new(peerCopy), false
 	trusted := l.Ledger.IfTrusted(func() {
 		l.Ledger.View(func(v *ledger.View) {
@@ -110,7 +110,7 @@ func (l *Local) HasPeer(peer uint32) (ok bool) {
 }
 
 // Serve answers an exchange request. The second result is true if the request's operation was submitted and executed.
-func (l *Local) Serve(ctx context.Context, r *relay.Request) (response *relay.Response, advanced bool, err error) {
+func (l *Local) Serve(ctx context.Context, r *relayer.Request) (response *relayer.Response, advanced bool, err error) {
 	s, err := l.sourceForPeer(r.Peer)
 	if err != nil {
 		return nil, false, err
@@ -123,7 +123,7 @@ func (l *Local) Serve(ctx context.Context, r *relay.Request) (response *relay.Re
 		advanced, err = l.execute(ctx, r.Peer, admitted.Op)
 	}
 	if err == nil {
-		err = l.withSource(func(s *relay.Source) { response = s.Answer(admitted) })
+		err = l.withSource(func(s *relayer.Source) { response = s.Answer(admitted) })
 	}
 	return response, advanced, err
 }
@@ -131,7 +131,7 @@ func (l *Local) Serve(ctx context.Context, r *relay.Request) (response *relay.Re
 // execute submits a verified operation. It first waits for any earlier operation from the same peer, and submits only
 // the part that is still unapplied afterwards.
 func (l *Local) execute(ctx context.Context, peer uint32, op []byte) (advanced bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, relay.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, relayer.Timeout)
 	defer cancel()
 	stored, _ := l.peerLocks.LoadOrStore(peer, make(chan struct{}, 1))
 	peerLock := stored.(chan struct{})
@@ -167,7 +167,7 @@ func (l *Local) unappliedPart(peer uint32, op []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	request := &relay.Request{Query: relay.Query{Peer: peer, Chain: s.Chain()}, Op: op}
+	request := &relayer.Request{Query: relayer.Query{Peer: peer, Chain: s.Chain()}, Op: op}
 	if admitted, err := s.Admit(request, func(protocols.SigCheck) bool { return true }); err == nil {
 		return admitted.Op, nil
 	}
@@ -175,7 +175,7 @@ func (l *Local) unappliedPart(peer uint32, op []byte) ([]byte, error) {
 }
 
 func (l *Local) submitAndAwait(peer uint32, op []byte) error {
-	ctx, cancel := context.WithTimeout(context.Background(), relay.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), relayer.Timeout)
 	defer cancel()
 	result, err := l.Submit(ctx, op)
 	if err != nil {
@@ -196,6 +196,6 @@ func (l *Local) submitAndAwait(peer uint32, op []byte) error {
 
 // Identity returns a proof of this ledger's validator set and hub.
 func (l *Local) Identity() (x fedapi.LedgerIdentity, err error) {
-	unavailable := l.withSource(func(s *relay.Source) { x, err = fedapi.NewIdentity(s) })
+	unavailable := l.withSource(func(s *relayer.Source) { x, err = fedapi.NewIdentity(s) })
 	return x, errors.Join(unavailable, err)
 }

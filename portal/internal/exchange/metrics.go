@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation/fedapi"
 )
 
 var peerMetrics = []struct {

@@ -16,9 +16,9 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/edgebft/edgebft/internal/federation/relay"
-	"github.com/edgebft/edgebft/internal/service/fedapi"
-	"github.com/edgebft/edgebft/internal/system/warn"
+	"github.com/edgebft/edgebft/internal/app/federation/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation/relayer"
+	"github.com/edgebft/edgebft/internal/base/warn"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -61,7 +61,7 @@ func StartUplink(l *Local, c UplinkConfig) *Uplink {
 		u.hubPortals, u.lastErrors = append(u.hubPortals, newHubPortal(base, c.Roots)), append(u.lastErrors, errNoExchange)
 	}
 	for i := range u.hubPortals {
-		u.relayTasks.Go(func() { u.run(ctx, i, relay.New(relay.Rank(c.Portal, c.Portals, i, len(c.Hubs)))) })
+		u.relayTasks.Go(func() { u.run(ctx, i, relayer.New(relayer.Rank(c.Portal, c.Portals, i, len(c.Hubs)))) })
 	}
 	return u
 }
@@ -74,16 +74,16 @@ func (u *Uplink) Close() {
 
 func (u *Uplink) now() protocols.Time { return protocols.Time(time.Since(u.startedAt)) }
 
-func (u *Uplink) run(ctx context.Context, hub int, r *relay.Relay) {
+func (u *Uplink) run(ctx context.Context, hub int, r *relayer.Relay) {
 	defer u.hubPortals[hub].client.CloseIdleConnections()
-	for tick := time.Tick(relay.PollInterval); ; {
+	for tick := time.Tick(relayer.PollInterval); ; {
 		select {
 		case <-tick:
 		case <-ctx.Done():
 			return
 		}
-		var request *relay.Request
-		err := u.withSource(func(s *relay.Source) { request = r.Poll(u.now(), s) })
+		var request *relayer.Request
+		err := u.withSource(func(s *relayer.Source) { request = r.Poll(u.now(), s) })
 		if request != nil {
 			err = u.exchange(ctx, u.hubPortals[hub], r, request)
 			s, untrusted := u.sourceForPeer(request.Chain)
@@ -95,7 +95,7 @@ func (u *Uplink) run(ctx context.Context, hub int, r *relay.Relay) {
 	}
 }
 
-func (u *Uplink) exchange(ctx context.Context, hub *hubPortal, r *relay.Relay, request *relay.Request) error {
+func (u *Uplink) exchange(ctx context.Context, hub *hubPortal, r *relayer.Relay, request *relayer.Request) error {
 	response, err := hub.call(ctx, request)
 	if err != nil {
 		return err

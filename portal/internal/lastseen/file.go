@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/base/disk"
 	"github.com/edgebft/edgebft/portal/internal/bootclock"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 )

@@ -16,8 +16,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/usage"
-	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/app/federation"
+	"github.com/edgebft/edgebft/internal/contract/usage"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 	"github.com/edgebft/edgebft/workloads/market"

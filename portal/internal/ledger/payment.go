@@ -5,8 +5,8 @@ package ledger
 import (
 	"encoding/hex"
 
-	"github.com/edgebft/edgebft/internal/federation"
-	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation"
+	"github.com/edgebft/edgebft/internal/app/federation/fedapi"
 )
 
 // PaymentState is the progress of a payment between ledgers, as one of those ledgers records it.

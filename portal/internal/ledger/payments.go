@@ -9,7 +9,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/app/federation"
 )
 
 // paymentsKept limits how many payments the history retains after the ledger state has stopped storing them. Each takes

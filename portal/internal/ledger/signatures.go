@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/internal/contract/bundle"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/market"
 )

@@ -18,9 +18,9 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/cluster/clusterclient"
 	"github.com/edgebft/edgebft/internal/follow"
-	"github.com/edgebft/edgebft/internal/service/clusterclient"
-	"github.com/edgebft/edgebft/internal/service/followhost"
+	"github.com/edgebft/edgebft/internal/server/followhost"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols"

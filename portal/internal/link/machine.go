@@ -6,7 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/app/hoststate"
+	"github.com/edgebft/edgebft/internal/contract/hoststate"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols"

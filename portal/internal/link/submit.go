@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/app/batcher"
-	"github.com/edgebft/edgebft/internal/app/clockview"
 	"github.com/edgebft/edgebft/internal/cluster"
-	"github.com/edgebft/edgebft/internal/service/clusterclient"
+	"github.com/edgebft/edgebft/internal/cluster/clusterclient"
+	"github.com/edgebft/edgebft/internal/contract/batcher"
+	"github.com/edgebft/edgebft/internal/contract/clockview"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/portal/internal/order"
 	"github.com/edgebft/edgebft/protocols"

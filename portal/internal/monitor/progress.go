@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/app/clockview"
-	"github.com/edgebft/edgebft/internal/service/frontend"
+	"github.com/edgebft/edgebft/internal/cluster/frontend"
+	"github.com/edgebft/edgebft/internal/contract/clockview"
 )
 
 // Progress holds the delays from which a portal derives its readiness. All are measured on the monotonic clock.

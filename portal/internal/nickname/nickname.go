@@ -16,7 +16,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/base/disk"
 )
 
 const (

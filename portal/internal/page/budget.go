@@ -5,7 +5,7 @@ package page
 import (
 	"fmt"
 
-	"github.com/edgebft/edgebft/internal/app/usage"
+	"github.com/edgebft/edgebft/internal/contract/usage"
 )
 
 // budgetFindings describes the use of the ledger's state budget, and the history that it leaves room for.

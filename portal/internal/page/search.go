@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/internal/app/federation/fedapi"
 	"github.com/edgebft/edgebft/portal/internal/exchange"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/workloads/market"

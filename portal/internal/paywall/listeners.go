@@ -11,7 +11,7 @@ import (
 	"github.com/anacrolix/chansync"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/internal/base/httpserver"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 )
 

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/internal/base/httpserver"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 )
 

@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/base/disk"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 

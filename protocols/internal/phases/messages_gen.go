@@ -3,7 +3,7 @@
 package phases
 
 import (
-	"github.com/edgebft/edgebft/internal/format/canonical"
+	"github.com/edgebft/edgebft/internal/base/canonical"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/tinylib/msgp/msgp"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/system/proc"
+	"github.com/edgebft/edgebft/internal/base/proc"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -15,9 +15,9 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/edgebft/edgebft/internal/base/disk"
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
-	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

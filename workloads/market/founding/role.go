@@ -5,7 +5,7 @@ package founding
 import (
 	"fmt"
 
-	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 

@@ -24,8 +24,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/edgebft/edgebft/internal/app/undo"
-	"github.com/edgebft/edgebft/internal/app/view"
+	"github.com/edgebft/edgebft/internal/contract/undo"
+	"github.com/edgebft/edgebft/internal/contract/view"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/market"
 )

@@ -19,8 +19,8 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/edgebft/edgebft/internal/system/disk"
-	"github.com/edgebft/edgebft/internal/system/hidden"
+	"github.com/edgebft/edgebft/internal/base/disk"
+	"github.com/edgebft/edgebft/internal/base/hidden"
 )
 
 // metaFile holds a checksum, a newline and the content as JSON. It is a few hundred bytes long, and is replaced
