@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/cli/command"
 	"github.com/edgebft/edgebft/portal"
 )
 
@@ -30,7 +31,7 @@ func TestAliasSetsRenamedFlag(t *testing.T) {
 	} {
 		for _, given := range []string{tc.former, tc.name} {
 			t.Run(tc.command+" --"+given, func(t *testing.T) {
-				cmd, _, err := rootCommand(newCommon(nil)).Find(strings.Fields(tc.command))
+				cmd, _, err := rootCommand(command.NewEnv(nil)).Find(strings.Fields(tc.command))
 				require.NoError(t, err)
 				require.NoError(t, cmd.ParseFlags([]string{"--" + given + "=" + tc.value}))
 				require.True(t, cmd.Flags().Changed(tc.name))
@@ -42,7 +43,7 @@ func TestAliasSetsRenamedFlag(t *testing.T) {
 }
 
 func TestAliasIsLocalToItsCommand(t *testing.T) {
-	cmd, _, err := rootCommand(newCommon(nil)).Find([]string{"sim"})
+	cmd, _, err := rootCommand(command.NewEnv(nil)).Find([]string{"sim"})
 	require.NoError(t, err)
 	require.ErrorContains(t, cmd.ParseFlags([]string{"--look"}), "unknown flag")
 }

@@ -79,11 +79,11 @@ func buildReleasedApplication(t *testing.T) (released, current string) {
 		binaryRunner{t, source, "git"}.mustRun("checkout " + releaseWithoutDevices)
 	}
 	released, current = filepath.Join(module, "released"), filepath.Join(module, "current")
-	runGo(t, source, nil, "run", "./cmd/edgebft", "new", "application", "store", module, "--edgebft", source)
-	runGo(t, module, nil, "build", "-ldflags=-w", "-o", released, ".")
-	runGo(t, module, nil, "mod", "edit", "-replace", "github.com/edgebft/edgebft="+tree)
-	runGo(t, module, nil, "build", "-mod=mod", "-ldflags=-w", "-o", current, ".")
-	runGo(t, module, nil, "build", "./...")
+	testenv.RunGo(t, source, nil, "run", "./cmd/edgebft", "new", "application", "store", module, "--edgebft", source)
+	testenv.RunGo(t, module, nil, "build", "-ldflags=-w", "-o", released, ".")
+	testenv.RunGo(t, module, nil, "mod", "edit", "-replace", "github.com/edgebft/edgebft="+tree)
+	testenv.RunGo(t, module, nil, "build", "-mod=mod", "-ldflags=-w", "-o", current, ".")
+	testenv.RunGo(t, module, nil, "build", "./...")
 	return released, current
 }
 

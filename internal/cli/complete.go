@@ -9,6 +9,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/cli/command"
 )
 
 // nameLister returns the possible values of a flag or argument, for shell completion (edgebft completion).
@@ -30,28 +31,28 @@ var flagCompletions = map[string]nameLister{
 
 // registerCompletions registers shell completion of names for cmd and its subcommands. File names are offered as well,
 // because a file can often take the place of a name.
-func (c *common) registerCompletions(cmd *cobra.Command) {
+func registerCompletions(c *command.Env, cmd *cobra.Command) {
 	for flag, list := range flagCompletions {
 		if cmd.Flags().Lookup(flag) != nil {
 			// Registration fails only if the flag does not exist or already has a completion function.
-			_ = cmd.RegisterFlagCompletionFunc(flag, c.completionFunc(list))
+			_ = cmd.RegisterFlagCompletionFunc(flag, completionFunc(c, list))
 		}
 	}
 	switch cmd.Name() {
 	case "list":
 		cmd.ValidArgs = lab.Listable
 	case "bench":
-		cmd.ValidArgsFunction = c.completionFunc(func(*scenario.Catalog) []string { return lab.Contests() })
+		cmd.ValidArgsFunction = completionFunc(c, func(*scenario.Catalog) []string { return lab.Contests() })
 	case "sweep", "tune":
-		cmd.ValidArgsFunction = c.completionFunc(func(*scenario.Catalog) []string { return suite.Names() })
+		cmd.ValidArgsFunction = completionFunc(c, func(*scenario.Catalog) []string { return suite.Names() })
 	}
 	for _, sub := range cmd.Commands() {
-		c.registerCompletions(sub)
+		registerCompletions(c, sub)
 	}
 }
 
-func (c *common) completionFunc(list nameLister) cobra.CompletionFunc {
+func completionFunc(c *command.Env, list nameLister) cobra.CompletionFunc {
 	return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-		return list(run.CatalogOf(c.extensions)), cobra.ShellCompDirectiveDefault
+		return list(run.CatalogOf(c.Extensions)), cobra.ShellCompDirectiveDefault
 	}
 }

@@ -18,6 +18,8 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/cli/command"
+	"github.com/edgebft/edgebft/internal/cli/demo"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
@@ -36,7 +38,7 @@ func TestCommandReferenceListsExitCodes(t *testing.T) {
 func TestGitIgnoresDefaultDirectories(t *testing.T) {
 	text, err := os.ReadFile("../../.gitignore")
 	require.NoError(t, err)
-	require.Subset(t, strings.Fields(string(text)), []string{"/" + defaultClusterDir + "/", "/" + defaultDemoDir + "/"})
+	require.Subset(t, strings.Fields(string(text)), []string{"/" + command.DefaultClusterDir + "/", "/" + demo.DefaultDir + "/"})
 }
 
 // The suites page lists every built-in suite with its question.
@@ -130,7 +132,7 @@ func documentedExamples(t *testing.T) []string {
 			visit(sub)
 		}
 	}
-	visit(rootCommand(newCommon(nil)))
+	visit(rootCommand(command.NewEnv(nil)))
 	return calls
 }
 
@@ -167,7 +169,7 @@ func TestExamplesInTheDocumentationWork(t *testing.T) {
 	calls := documentedExamples(t)
 	require.Greater(t, len(calls), 12, "%v", calls)
 	verbs := tryExamples(t, calls)
-	for _, c := range rootCommand(newCommon(nil)).Commands() {
+	for _, c := range rootCommand(command.NewEnv(nil)).Commands() {
 		if name := c.Name(); name != "schema" && name != "report" {
 			require.True(t, verbs[name], "no example shows edgebft %s", name)
 		}

@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/cli/command"
 )
 
 // The test finds duration flags by the input that they accept, so it also covers flags of custom types.
@@ -35,6 +37,6 @@ func TestEveryDurationFlagAcceptsPrintedForms(t *testing.T) {
 			walk(sub)
 		}
 	}
-	walk(rootCommand(newCommon(nil)))
+	walk(rootCommand(command.NewEnv(nil)))
 	require.Greater(t, found, 40)
 }

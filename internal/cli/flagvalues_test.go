@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/cli/command"
 )
 
 func TestMistypedFlagValuesNameTheAcceptedForm(t *testing.T) {
@@ -16,13 +18,13 @@ func TestMistypedFlagValuesNameTheAcceptedForm(t *testing.T) {
 		"--resolution 720p": "whole number",
 		"--quorum 300":      "out of range",
 		"--uptime 99%":      "without a unit",
-		"--method vote":     mechanismChoices,
+		"--method vote":     "uptime, sampling, voting or attested (simulated)",
 		"--portal http://north.example,south:8080": `"south:8080" is not a valid portal URL`,
 	} {
-		root := rootCommand(&common{out: io.Discard, err: io.Discard})
+		root := rootCommand(&command.Env{Out: io.Discard, Err: io.Discard})
 		root.SetArgs(strings.Fields("portal service post " + flag))
 		err := root.ExecuteContext(t.Context())
 		require.ErrorContains(t, err, want, flag)
-		require.ErrorAs(t, err, new(usageError), flag)
+		require.ErrorAs(t, err, new(command.UsageError), flag)
 	}
 }

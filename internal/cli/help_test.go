@@ -9,12 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/cli/command"
 )
 
 func commandOutput(t *testing.T, terminal bool, args string) string {
 	t.Helper()
 	var out strings.Builder
-	c := &common{out: &out, err: &out, helpOutput: &out, stdoutIsTerminal: terminal}
+	c := &command.Env{Out: &out, Err: &out, HelpOutput: &out, StdoutIsTerminal: terminal}
 	require.Equal(t, exit.OK, execute(c, append([]string{}, strings.Fields(args)...)), "%s: %s", args, &out)
 	return out.String()
 }

@@ -8,12 +8,14 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/cli/command"
 )
 
 // The test finds octal flags by their result, so it also covers flags of custom types.
 func TestNoFlagReadsALeadingZeroAsOctal(t *testing.T) {
 	decimal := 0
-	visitAllFlags(rootCommand(newCommon(nil)), func(f *pflag.Flag) {
+	command.VisitAllFlags(rootCommand(command.NewEnv(nil)), func(f *pflag.Flag) {
 		if f.Name == "max-fee" || f.Value.Set("0100") != nil { // --max-fee would change a process-wide limit
 			return
 		}
@@ -39,7 +41,7 @@ func TestIntegerFlagsKeepPrefixesAndUnderscores(t *testing.T) {
 		{"sim", "seed", "010", "10"},
 		{"sim", "sites", "01,02", "01,02"},
 	} {
-		cmd, _, err := rootCommand(newCommon(nil)).Find(strings.Fields(c.command))
+		cmd, _, err := rootCommand(command.NewEnv(nil)).Find(strings.Fields(c.command))
 		require.NoError(t, err)
 		f := cmd.Flag(c.flag)
 		require.NoError(t, f.Value.Set(c.text), c)

@@ -10,9 +10,10 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/lab"
+	"github.com/edgebft/edgebft/internal/cli/command"
 )
 
-func listCommand(c *common) *cobra.Command {
+func listCommand(c *command.Env) *cobra.Command {
 	var sites string
 	cmd := &cobra.Command{
 		Use:   "list " + strings.Join(lab.Listable, "|") + " [NAME]",
@@ -20,7 +21,7 @@ func listCommand(c *common) *cobra.Command {
 		Long: `Lists the names of a category, or shows one entry in detail. "member-attacks" are attacks on gossip, "points"
 are the protocol steps at which a fault can be injected, and "mistakes" are protocols with an injected bug.`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			overview := c.stdoutIsTerminal && !c.json && !cmd.Flags().Changed("sites")
+			overview := c.StdoutIsTerminal && !c.JSON && !cmd.Flags().Changed("sites")
 			if len(args) == 0 && !overview || len(args) > 2 {
 				return fmt.Errorf("expected a category (%s) and an optional name, as in edgebft list protocols pbft", strings.Join(lab.Listable, ", "))
 			}
@@ -29,7 +30,7 @@ are the protocol steps at which a fault can be injected, and "mistakes" are prot
 		Example: "  edgebft list protocols rbft\n  edgebft list faults partition\n  edgebft list attacks rbft\n" +
 			"  edgebft list attacks rbft/worst-attack-2",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 && !c.json {
+			if len(args) == 0 && !c.JSON {
 				return listOverview(c)
 			}
 			name := ""
@@ -37,28 +38,28 @@ are the protocol steps at which a fault can be injected, and "mistakes" are prot
 				name = args[1]
 			}
 			if !cmd.Flags().Changed("sites") {
-				return lab.List(c.labIO(), args[0], name)
+				return lab.List(c.LabIO(), args[0], name)
 			} else if args[0] != "topologies" || name == "" {
 				return exit.Errorf(exit.Usage, "--sites needs a topology: edgebft list topologies pings.csv --sites A,B")
 			}
-			return lab.ListTopology(c.labIO(), name, "sites="+sites)
+			return lab.ListTopology(c.LabIO(), name, "sites="+sites)
 		},
 	}
-	cmd.Flags().StringVar(&sites, "sites", "", sitesUsage)
-	markShorthand(cmd.Flags(), "sites", "sites")
-	c.addAllFlag(cmd)
+	cmd.Flags().StringVar(&sites, "sites", "", command.SitesUsage)
+	command.MarkShorthand(cmd.Flags(), "sites", "sites")
+	c.AddAllFlag(cmd)
 	return cmd
 }
 
 // listOverview lists the three categories that every scenario chooses from.
-func listOverview(c *common) error {
+func listOverview(c *command.Env) error {
 	for _, category := range []string{"protocols", "workloads", "topologies"} {
-		fmt.Fprintln(c.out, strings.ToUpper(category))
-		if err := lab.List(c.labIO(), category, ""); err != nil {
+		fmt.Fprintln(c.Out, strings.ToUpper(category))
+		if err := lab.List(c.LabIO(), category, ""); err != nil {
 			return err
 		}
-		fmt.Fprintln(c.out)
+		fmt.Fprintln(c.Out)
 	}
-	_, err := fmt.Fprint(c.out, "Suites, faults, attacks and other categories: edgebft list --help\n")
+	_, err := fmt.Fprint(c.Out, "Suites, faults, attacks and other categories: edgebft list --help\n")
 	return err
 }

@@ -1,28 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cli defines the commands and flags of edgebft, with one file per command. Packages experiments/lab and
-// portal implement the commands. Programs that extend edgebft use the root package instead.
+// Package cli is the entry point of edgebft. It assembles the root command from the command groups in its
+// subdirectories: experimentcmd, clustercmd, portalcmd, demo and scaffold. Its tests run the built binary and the
+// commands of the manual. Programs that extend edgebft use the root package instead.
 package cli
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"golang.org/x/term"
-
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/floor"
-	"github.com/edgebft/edgebft/experiments/lab"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/base/mdns"
 	"github.com/edgebft/edgebft/internal/base/warn"
+	"github.com/edgebft/edgebft/internal/cli/command"
 )
 
 // Main runs the program and returns its exit code. The parameter "own" holds the program's additions to the built-in
@@ -48,60 +46,25 @@ func Main(own *catalog.Own, instanceSources fs.FS) int {
 		return exit.OK
 	}
 	mdns.Install()
-	c := newCommon(own)
-	c.instanceSources = instanceSources
+	c := command.NewEnv(own)
+	c.InstanceSources = instanceSources
 	return execute(c, os.Args[1:])
 }
 
-// usageError marks an error in the arguments or flags. The program exits with exit.Usage.
-type usageError struct{ err error }
-
-func (e usageError) Error() string { return e.err.Error() }
-
-func execute(c *common, args []string) int {
+func execute(c *command.Env, args []string) int {
 	root := rootCommand(c)
-	root.SetOut(c.helpOutput)
+	root.SetOut(c.HelpOutput)
 	root.InitDefaultHelpCmd()
-	c.addAllFlag(subcommand(root, "help"))
-	root.SetArgs(joinHostLists(args))
+	c.AddAllFlag(command.Subcommand(root, "help"))
+	root.SetArgs(command.JoinHostLists(args))
 	cmd, err := root.ExecuteContextC(warn.To(context.Background(), root.ErrOrStderr()))
 	if err == nil {
 		return exit.OK
 	}
-	fmt.Fprintln(c.err, "edgebft:", replaceKeysWithFlagNames(cmd.Flags(), warn.WithoutControls(err.Error())))
-	var usage usageError
+	fmt.Fprintln(c.Err, "edgebft:", command.ReplaceKeysWithFlagNames(cmd.Flags(), warn.WithoutControls(err.Error())))
+	var usage command.UsageError
 	if errors.As(err, &usage) || strings.HasPrefix(err.Error(), "unknown command") {
 		return exit.Usage
 	}
 	return exit.Code(err)
-}
-
-// common holds the flags and output streams that all commands share.
-type common struct {
-	json, quiet, showAll bool
-	stdoutIsTerminal     bool
-	extensions           *catalog.Own
-	out, err             io.Writer
-	helpOutput           io.Writer // receives the help texts; nil means standard output
-	// instanceSources has the packages that "new instance --from" copies, at their paths in the repository.
-	instanceSources fs.FS
-}
-
-func newCommon(own *catalog.Own) *common {
-	return &common{
-		extensions: own, out: withProgramName(os.Stdout, own.Program()), err: withProgramName(os.Stderr, own.Program()),
-		stdoutIsTerminal: term.IsTerminal(int(os.Stdout.Fd())),
-	}
-}
-
-func (c *common) labIO() lab.IO {
-	return lab.IO{
-		Out: c.out, Err: c.err, JSON: c.json, Quiet: c.quiet, Brief: c.wantsShortOutput(), Terminal: isInteractive(os.Stderr),
-		Own: c.extensions,
-	}
-}
-
-func isInteractive(f *os.File) bool {
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0 && os.Getenv("TERM") != "dumb" && os.Getenv("CI") == ""
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/cli/command"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
@@ -259,5 +260,5 @@ func TestFlagsHaveTheirDefaults(t *testing.T) {
 			walk(sub)
 		}
 	}
-	walk(rootCommand(newCommon(nil)))
+	walk(rootCommand(command.NewEnv(nil)))
 }

@@ -14,17 +14,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/cli/scaffold"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
-
-func TestNewInstanceRejectsUnknownOriginal(t *testing.T) {
-	for from, want := range map[string]string{"chian": `did you mean "chain"?`, "backup": "chain, quorum, zlight"} {
-		dir := filepath.Join(t.TempDir(), "module")
-		require.ErrorContains(t, writeInstanceModule(newCommon(nil),
-			moduleOptions{name: "mine", dir: dir, sourceInstance: from}), want)
-		require.NoDirExists(t, dir)
-	}
-}
 
 // runInModule runs a command in a directory, and returns its standard output.
 func runInModule(t *testing.T, dir, program string, args ...string) []byte {
@@ -60,7 +52,7 @@ func generateInstanceCopy(t *testing.T, from string) map[string]string {
 
 // The test fails if an instance begins to import an internal package that the binary does not embed.
 func TestCopiedInstancesAreSelfContained(t *testing.T) {
-	for _, from := range copyableInstances {
+	for _, from := range scaffold.CopyableInstances {
 		files := generateInstanceCopy(t, from)
 		require.Contains(t, files, from+"/"+from+".go")
 		for name, text := range files {
@@ -93,7 +85,7 @@ func addInstanceCopy(t *testing.T, module, from string) {
 func TestCopiedInstancesMatchTheirOriginals(t *testing.T) {
 	testenv.Long(t)
 	module := followTutorial(t, "research/modifying-chain.md", map[string]string{"./mine sweep": `report\.html`})
-	for _, from := range copyableInstances {
+	for _, from := range scaffold.CopyableInstances {
 		addInstanceCopy(t, module, from)
 	}
 	before := goFilesIn(t, module)

@@ -4,8 +4,6 @@ package cli
 
 import (
 	"os/exec"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -14,31 +12,6 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
-
-// The application template stays within its line limits. The package clause, imports, comments and blank lines do not
-// count.
-func TestApplicationTemplateSize(t *testing.T) {
-	codeLine := regexp.MustCompile(`(?m)^\t*[^\s/]`)
-	for file, limit := range map[string]int{"store.go": 30, "cmd/client/client.go": 10} {
-		text, err := templates.ReadFile("module/application/" + file + ".txt")
-		require.NoError(t, err)
-		_, body, found := strings.Cut(string(text), "\n)\n")
-		require.True(t, found)
-		lines := len(codeLine.FindAllString(body, -1))
-		t.Logf("%s: %d lines", file, lines)
-		require.LessOrEqual(t, lines, limit, file)
-	}
-}
-
-func TestApplicationTemplateRejectsNames(t *testing.T) {
-	for name, want := range map[string]string{"kv": "already registered", "My App": "lower-case", "cmd": "reserved"} {
-		dir := filepath.Join(t.TempDir(), "module")
-		err := writeApplicationModule(newCommon(nil), moduleOptions{name: name, dir: dir})
-		require.ErrorContains(t, err, want)
-		require.Equal(t, exit.Usage, exit.Code(err))
-		require.NoDirExists(t, dir)
-	}
-}
 
 // binaryRunner runs a binary in a directory.
 type binaryRunner struct {
@@ -74,8 +47,8 @@ func TestNewApplication(t *testing.T) {
 	t.Parallel()
 	module, offline := t.TempDir(), []string{"GOPROXY=off"}
 	binaryRunner{t, ".", binary(t)}.mustRun("new application store " + module + " --edgebft ../..")
-	runGo(t, module, offline, "build", "-ldflags=-w", "-o", ".", "./...")
-	runGo(t, module, offline, "test", "-vet=off", ".")
+	testenv.RunGo(t, module, offline, "build", "-ldflags=-w", "-o", ".", "./...")
+	testenv.RunGo(t, module, offline, "test", "-vet=off", ".")
 	programs := func(t *testing.T) (store, client, stock binaryRunner) {
 		dir := t.TempDir()
 		return binaryRunner{t, dir, module + "/store"}, binaryRunner{t, dir, module + "/client"},

@@ -22,11 +22,15 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/cli/command"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// jsonOutputAnalysis statically analyses the code that a command can reach with --json, in packages cli and lab. It
-// resolves functions by name. Running the commands instead would take minutes, because most need a cluster.
+// commandPackages lists the subdirectories that define commands or their shared code.
+var commandPackages = []string{"command", "experimentcmd", "clustercmd", "portalcmd", "demo", "scaffold"}
+
+// jsonOutputAnalysis statically analyses the code that a command can reach with --json, in commandPackages and package
+// lab. It resolves functions by name. Running the commands instead would take minutes, because most need a cluster.
 type jsonOutputAnalysis struct {
 	files              *token.FileSet
 	funcs              map[string][]*ast.FuncDecl // keyed by "package.function" or "package..method"
@@ -88,14 +92,17 @@ func (p *jsonOutputAnalysis) walk(pkg string, node ast.Node) bool {
 			return false
 		}
 	case *ast.SelectorExpr:
-		switch name := types.ExprString(n); {
-		case name == "c.labIO":
-		case name == "w.Out", strings.HasSuffix(name, "c.out"), strings.HasSuffix(name, "c.printLine"):
+		switch name, qualifier := types.ExprString(n), types.ExprString(n.X); {
+		case name == "c.LabIO":
+		case name == "w.Out", strings.HasSuffix(name, "c.Out"), strings.HasSuffix(name, "c.PrintLine"):
 			p.textPrintPositions = append(p.textPrintPositions, p.files.Position(n.Pos()).String())
-		case strings.HasPrefix(name, "lab."):
-			p.followCall("lab", n.Sel.Name, n)
+		case qualifier == "lab", slices.Contains(commandPackages, qualifier):
+			p.followCall(qualifier, n.Sel.Name, n)
 		default:
 			p.followCall(pkg, "."+n.Sel.Name, n)
+			if pkg != "lab" {
+				p.followCall("command", "."+n.Sel.Name, n) // a method of Env
+			}
 		}
 		return p.walk(pkg, n.X)
 	case *ast.Ident:
@@ -124,36 +131,44 @@ func (p *jsonOutputAnalysis) followCall(pkg, name string, from ast.Node) {
 }
 
 // commandSource returns the RunE of a command or, if that is a shared wrapper, the function that defines the command.
-func (p *jsonOutputAnalysis) commandSource(cmd *cobra.Command) (found ast.Node) {
+// It also returns the name of the package that contains the code.
+func (p *jsonOutputAnalysis) commandSource(cmd *cobra.Command) (string, ast.Node) {
 	run := runtime.FuncForPC(reflect.ValueOf(cmd.RunE).Pointer())
 	file, line := run.FileLine(run.Entry())
-	var definition ast.Node
+	type source struct {
+		pkg  string
+		node ast.Node
+	}
+	var literal, definition source
 	for name, list := range p.funcs {
-		if !strings.HasPrefix(name, "cli.") {
+		pkg, _, _ := strings.Cut(name, ".")
+		if pkg == "lab" {
 			continue
 		}
 		wrapper := strings.Contains(types.ExprString(list[0].Type), "cmd *cobra.Command")
 		ast.Inspect(list[0], func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.FuncLit:
-				if at := p.files.Position(n.Pos()); !wrapper && at.Line == line && at.Filename == filepath.Base(file) {
-					found = n
+				at := p.files.Position(n.Pos())
+				if !wrapper && at.Line == line && strings.HasSuffix(file, "/cli/"+filepath.ToSlash(at.Filename)) {
+					literal = source{pkg, n}
 				}
 			case *ast.BasicLit:
 				if n.Value == strconv.Quote(cmd.Short) {
-					definition = list[0].Body
+					definition = source{pkg, list[0].Body}
 				}
 			}
 			return true
 		})
 	}
-	return cmp.Or(found, definition)
+	found := cmp.Or(literal, definition)
+	return found.pkg, found.node
 }
 
 func TestEveryCommandHandlesJSON(t *testing.T) {
 	p := jsonOutputAnalysis{files: token.NewFileSet(), funcs: map[string][]*ast.FuncDecl{}}
-	for _, pattern := range []string{"*.go", "../../experiments/lab/*.go"} {
-		names, err := filepath.Glob(pattern)
+	for _, dir := range append([]string{".", "../../experiments/lab"}, commandPackages...) {
+		names, err := filepath.Glob(filepath.Join(dir, "*.go"))
 		require.NoError(t, err)
 		for _, name := range slices.DeleteFunc(names, func(s string) bool { return strings.HasSuffix(s, "_test.go") }) {
 			file, err := parser.ParseFile(p.files, name, nil, parser.SkipObjectResolution)
@@ -173,13 +188,13 @@ func TestEveryCommandHandlesJSON(t *testing.T) {
 				continue
 			}
 			p.seen, p.printsJSON, p.textPrintPositions = map[*ast.FuncDecl]bool{}, false, nil
-			if p.walk("cli", p.commandSource(cmd)); !p.printsJSON || len(p.textPrintPositions) > 0 {
-				t.Errorf("%s --json: prints JSON: %t; prints text at %v; use common.printResult", cmd.CommandPath(), p.printsJSON,
+			if p.walk(p.commandSource(cmd)); !p.printsJSON || len(p.textPrintPositions) > 0 {
+				t.Errorf("%s --json: prints JSON: %t; prints text at %v; use Env.PrintResult", cmd.CommandPath(), p.printsJSON,
 					p.textPrintPositions)
 			}
 		}
 	}
-	check(rootCommand(newCommon(nil)))
+	check(rootCommand(command.NewEnv(nil)))
 }
 
 func TestLocalCommandsPrintJSON(t *testing.T) {
@@ -191,7 +206,7 @@ func TestLocalCommandsPrintJSON(t *testing.T) {
 		"cluster member list", "cluster admin list", "cluster identity list",
 	} {
 		var out bytes.Buffer
-		require.Zero(t, execute(&common{out: &out, err: io.Discard}, strings.Fields(line+" --json")), line)
+		require.Zero(t, execute(&command.Env{Out: &out, Err: io.Discard}, strings.Fields(line+" --json")), line)
 		require.True(t, json.Valid(out.Bytes()), "%s: %s", line, &out)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/base/platform"
+	"github.com/edgebft/edgebft/internal/cli/command"
 )
 
 func TestWindowsRefusesCommandsWithTheReason(t *testing.T) {
@@ -21,7 +22,7 @@ func TestWindowsRefusesCommandsWithTheReason(t *testing.T) {
 		"cluster deploy":                   platform.SSH,
 		"sweep marketplace --machines a,b": platform.SSH,
 	} {
-		cmd, args, err := rootCommand(newCommon(nil)).Find(strings.Fields(line))
+		cmd, args, err := rootCommand(command.NewEnv(nil)).Find(strings.Fields(line))
 		require.NoError(t, err, line)
 		require.NoError(t, cmd.ParseFlags(args), line)
 		require.NoError(t, checkPlatform("darwin", cmd), line)

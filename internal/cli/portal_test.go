@@ -90,49 +90,6 @@ func TestMultiPartyGenesis(t *testing.T) {
 	}
 }
 
-// A password in the URL is rejected, because all local users could see it. It belongs in a file.
-func TestParseMosquittoURL(t *testing.T) {
-	u, err := parseMosquittoURL("mqtts://admin@broker.example:8883")
-	require.NoError(t, err)
-	require.Equal(t, "broker.example:8883", u.Host)
-	for _, wrong := range []string{"mqtt://admin:secret@127.0.0.1:1884", "127.0.0.1:1884", "mqtt://127.0.0.1:1884", "mqtt://admin@127.0.0.1", "http://admin@127.0.0.1:1884", "mqtt://admin@127.0.0.1:1884/x"} {
-		_, err := parseMosquittoURL(wrong)
-		require.Error(t, err, wrong)
-		require.NotContains(t, err.Error(), "secret")
-	}
-}
-
-// A registrar finds its redeemed invitations from any working directory, even if an earlier release recorded them.
-func TestInvitationsFileIsFoundFromAnyDirectory(t *testing.T) {
-	testenv.Unix(t, "symbolic links")
-	for _, earlier := range []bool{false, true} {
-		dir, err := filepath.EvalSymlinks(t.TempDir())
-		require.NoError(t, err)
-		keys, first, second := filepath.Join(dir, "keys"), filepath.Join(dir, "first"), filepath.Join(dir, "second")
-		for _, d := range []string{keys, first, second} {
-			require.NoError(t, os.Mkdir(d, 0o700))
-		}
-		require.NoError(t, os.WriteFile(filepath.Join(keys, "desk.key"), nil, 0o600))
-		require.NoError(t, os.Symlink(filepath.Join(keys, "desk.key"), filepath.Join(second, "link.key")))
-		want := filepath.Join(keys, "desk-guests.json")
-		if earlier {
-			want = filepath.Join(first, legacyInvitationsFile)
-			require.NoError(t, os.WriteFile(want, []byte("[]"), 0o600))
-		}
-		for _, start := range []struct{ in, key string }{{first, "../keys/desk.key"}, {second, "../keys/desk.key"}, {second, "link.key"}} {
-			t.Chdir(start.in)
-			found, err := redeemedInvitationsFile(start.key, legacyInvitationsFile)
-			require.NoError(t, err)
-			require.Equal(t, want, found, "from %s", start.in)
-		}
-		if earlier {
-			require.NoError(t, os.Remove(want))
-			_, err := redeemedInvitationsFile("link.key", legacyInvitationsFile)
-			require.ErrorContains(t, err, "restore it")
-		}
-	}
-}
-
 // The command stores redeemed invitations next to the key, unless --guests is set. It exits early here, because the
 // fake portal responds only with 404.
 func TestEnrolStoresInvitationsNextToKeyByDefault(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/cli/portalcmd"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/portal"
 	"github.com/edgebft/edgebft/portal/client"
@@ -82,7 +83,7 @@ func TestChannelManual(t *testing.T) {
 	run(open + " --key shop/keys/provider.key")
 	require.Contains(t, run("edgebft portal account rekey second.key --key shop/keys/provider.key"), "up to 100 tokens")
 	require.Contains(t, run(open+" --key second.key"), "Locked 100")
-	second, errSecond := readSeed(filepath.Join(x.dir, "second.key"))
+	second, errSecond := portalcmd.ReadSeed(filepath.Join(x.dir, "second.key"))
 	third, errThird := founders.DurableSeed(filepath.Join(x.dir, "third.key"))
 	holder := portal.AccountHolder{User: portal.User{Portal: url, Key: second}}
 	_, errRekey := holder.Rekey(t.Context(), third)
@@ -100,7 +101,7 @@ func TestChannelManual(t *testing.T) {
 	})
 	require.Contains(t, run(strings.Replace(end, "DEVICE", channel, 1)), "6 paid, 94 refunded")
 	require.Contains(t, run(claim), "nothing to claim")
-	plug, err := readSeed(filepath.Join(x.dir, "plug.key"))
+	plug, err := portalcmd.ReadSeed(filepath.Join(x.dir, "plug.key"))
 	require.NoError(t, err)
 	payer, err := api.Account(t.Context(), plug)
 	require.NoError(t, err)
@@ -111,7 +112,7 @@ func TestChannelManual(t *testing.T) {
 	refused(sell, "has replaced the key")
 
 	testenv.Eventually(t, "the demo's battery pays its meter", func() bool {
-		seed, err := readSeed(filepath.Join(x.dir, "shop", "keys", "battery.key"))
+		seed, err := portalcmd.ReadSeed(filepath.Join(x.dir, "shop", "keys", "battery.key"))
 		if err != nil {
 			return false
 		}

@@ -7,21 +7,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
-
-func TestFeatureDurationAcceptsPrintedForms(t *testing.T) {
-	for _, text := range []string{"720h", "30d", "30.0 days"} {
-		d, err := parseFeatureDuration(text)
-		require.NoError(t, err)
-		require.Equal(t, 720*time.Hour, d, text)
-	}
-}
 
 func TestFirmwareAndFeatureManual(t *testing.T) {
 	testenv.Campaign(t)

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/cli/command"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
@@ -181,7 +182,7 @@ func TestMarketsRefuseBadInput(t *testing.T) {
 		"cover open " + id + " --insured 1 --threshold 1": "--sum is missing",
 	} {
 		output := new(strings.Builder)
-		c := &common{out: output, err: output}
+		c := &command.Env{Out: output, Err: output}
 		require.Equal(t, exit.Usage, execute(c, append(strings.Fields("portal "+call), "--portal", notFound.URL)), "%s: %s", call, output)
 		require.Contains(t, output.String(), want)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/cli/command"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -20,7 +21,7 @@ import (
 func runInProcess(t *testing.T, code int, format string, args ...any) string {
 	t.Helper()
 	out, line := new(strings.Builder), fmt.Sprintf(format, args...)
-	require.Equal(t, code, execute(&common{out: out, err: out}, strings.Fields(line)), "%s: %s", line, out)
+	require.Equal(t, code, execute(&command.Env{Out: out, Err: out}, strings.Fields(line)), "%s: %s", line, out)
 	return out.String()
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/cli/portalcmd"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
@@ -26,7 +27,7 @@ func TestUptimeManual(t *testing.T) {
 		_, call, found := strings.Cut(string(text), "\nedgebft portal "+command)
 		require.True(t, found, command)
 		call, _, _ = strings.Cut(call, "\n")
-		call = strings.NewReplacer("00112233445566778899aabbccddeeff", device, exampleServiceID, service).Replace(call)
+		call = strings.NewReplacer("00112233445566778899aabbccddeeff", device, portalcmd.ExampleServiceID, service).Replace(call)
 		return x.start(splitShellWords("portal " + command + call + " --portal " + url))
 	}
 	_, err = founders.DurableSeed(x.dir + "/plug.key")

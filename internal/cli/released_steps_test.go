@@ -26,6 +26,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/base/disk"
+	"github.com/edgebft/edgebft/internal/cli/portalcmd"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/portal"
 	"github.com/edgebft/edgebft/portal/client"
@@ -251,10 +252,10 @@ func marketSteps() []releasedStep {
 		{linePattern: `firmware publish`, before: setupWith("echo firmware > p100.bin")},
 		{linePattern: `channel close`, after: func(r *pageRunner, _ *shellJob) { r.awaitResponse("/v1/accounts/13", `"balance":"49996"`) }},
 
-		{linePattern: `service post.*--district`, wantOutput: printedID, placeholder: exampleServiceID},
+		{linePattern: `service post.*--district`, wantOutput: printedID, placeholder: portalcmd.ExampleServiceID},
 		{linePattern: `service post --key`, after: func(r *pageRunner, j *shellJob) { r.expectVerdict(j, "pass|fail") }},
 		{
-			linePattern: `service post.*--uptime 95 .*--epoch 20s`, wantOutput: printedID, placeholder: exampleServiceID,
+			linePattern: `service post.*--uptime 95 .*--epoch 20s`, wantOutput: printedID, placeholder: portalcmd.ExampleServiceID,
 			after: func(r *pageRunner, j *shellJob) { r.expectVerdict(j, "pass|fail") },
 		},
 		{linePattern: `service watch`, extraFlags: " --count 2"},
@@ -362,7 +363,7 @@ func (r *pageRunner) useGardenCamera() {
 	var camera portal.Hardware
 	testenv.Eventually(r, "the demo has created its camera", func() bool {
 		var err error
-		camera.Key, err = readSeed(r.path("shop/keys/camera-1.key"))
+		camera.Key, err = portalcmd.ReadSeed(r.path("shop/keys/camera-1.key"))
 		return err == nil
 	})
 	r.replacements[exampleDevice] = fmt.Sprintf("%x", camera.ID())

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/cli/command"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
@@ -78,7 +79,7 @@ var commandTreeMu sync.Mutex
 func parseLine(t *testing.T, line string) *cobra.Command {
 	commandTreeMu.Lock()
 	defer commandTreeMu.Unlock()
-	cmd, rest, err := rootCommand(newCommon(nil)).Find(splitShellWords(strings.ReplaceAll(line, "$(date +%F)",
+	cmd, rest, err := rootCommand(command.NewEnv(nil)).Find(splitShellWords(strings.ReplaceAll(line, "$(date +%F)",
 		"today"))[1:])
 	require.NoError(t, err, line)
 	require.False(t, cmd.HasSubCommands() && !cmd.Runnable(), "%s: unknown command", line)

@@ -13,9 +13,16 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/lab"
+	"github.com/edgebft/edgebft/internal/cli/clustercmd"
+	"github.com/edgebft/edgebft/internal/cli/command"
+	"github.com/edgebft/edgebft/internal/cli/demo"
+	"github.com/edgebft/edgebft/internal/cli/experimentcmd"
+	"github.com/edgebft/edgebft/internal/cli/portalcmd"
+	"github.com/edgebft/edgebft/internal/cli/scaffold"
 )
 
-func rootCommand(c *common) *cobra.Command {
+func rootCommand(c *command.Env) *cobra.Command {
+	c.CheckServiceFlags = checkServiceFlags
 	root := &cobra.Command{
 		Use: "edgebft", Short: "simulate, test and deploy BFT consensus protocols for edge clusters",
 		Long: "BFT consensus research framework and simulator for the edge.\n\nExit codes:\n" + exitCodesHelp(), SilenceUsage: true, SilenceErrors: true,
@@ -23,63 +30,43 @@ func rootCommand(c *common) *cobra.Command {
 			"  edgebft sweep quickstart\n  edgebft cluster up --protocol rbft\n  edgebft portal demo",
 		Version: lab.Program().String(),
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			cmd.SetContext(c.labIO().WithProgress(cmd.Context()))
-			return exit.Wrap(exit.Usage, cmp.Or(checkFlagMistakes(cmd.Flags(), c.err), checkPlatform(runtime.GOOS, cmd)))
+			cmd.SetContext(c.LabIO().WithProgress(cmd.Context()))
+			return exit.Wrap(exit.Usage, cmp.Or(command.CheckFlagMistakes(cmd.Flags(), c.Err), checkPlatform(runtime.GOOS, cmd)))
 		},
 	}
 	root.SetVersionTemplate("edgebft {{.Version}}\n")
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if args := cmd.Flags().Args(); cmd.HasSubCommands() && cmd.ValidateArgs(args) != nil { // a mistyped subcommand
-			return usageError{cmd.ValidateArgs(args)}
+			return command.UsageError{Err: cmd.ValidateArgs(args)}
 		}
 		if name, ok := strings.CutPrefix(err.Error(), "unknown flag: --"); ok {
 			var known []string
 			cmd.Flags().VisitAll(func(f *pflag.Flag) { known = append(known, f.Name) })
 			err = lab.UnknownFlag(err, name, known)
 		}
-		return usageError{explainFlagError(err)}
+		return command.UsageError{Err: command.ExplainFlagError(err)}
 	})
-	root.PersistentFlags().BoolVar(&c.json, "json", false, "print results as JSON on stdout")
-	root.PersistentFlags().BoolVarP(&c.quiet, "quiet", "q", false, "suppress progress output on stderr")
-	addGroup(root, "Research", simCommand(c), capacityCommand(c), sweepCommand(c), tuneCommand(c), plotCommand(c), reportCommand(c),
-		compareCommand(c), replayCommand(c), traceCommand(c), checkCommand(c), calibrateCommand(c), validateCommand(c),
-		benchCommand(c), ninesCommand(c), reproduceCommand(c), evidenceCommand(c), newCommand(c))
-	addGroup(root, "Cluster", chooseCommand(c), clusterCommand(c), loadCommand(c), gatewayCommand(c))
-	addGroup(root, "Marketplace", portalCommand(c))
+	root.PersistentFlags().BoolVar(&c.JSON, "json", false, "print results as JSON on stdout")
+	root.PersistentFlags().BoolVarP(&c.Quiet, "quiet", "q", false, "suppress progress output on stderr")
+	command.AddGroup(root, "Research", append(experimentcmd.Commands(c), scaffold.Command(c))...)
+	command.AddGroup(root, "Cluster", clustercmd.Commands(c)...)
+	command.AddGroup(root, "Marketplace", portalcmd.Command(c, demo.Command(c)))
 	root.AddCommand(listCommand(c), schemaCommand(c), versionCommand(c))
-	c.shortenHelp(root, "sim", "sweep", "plot", "check", "new", "choose", "cluster", "portal", "list", "version")
-	c.shortenHelp(subcommand(root, "cluster"), "up", "status", "fault", "down", "init", "deploy", "member", "backup",
+	c.ShortenHelp(root, "sim", "sweep", "plot", "check", "new", "choose", "cluster", "portal", "list", "version")
+	c.ShortenHelp(command.Subcommand(root, "cluster"), "up", "status", "fault", "down", "init", "deploy", "member", "backup",
 		"upgrade")
-	c.shortenHelp(subcommand(root, "portal"), "demo", "key", "account", "device", "buy", "call", "service", "genesis",
+	c.ShortenHelp(command.Subcommand(root, "portal"), "demo", "key", "account", "device", "buy", "call", "service", "genesis",
 		"serve")
 	for _, sub := range root.Commands() {
 		wrapArgErrors(sub)
 	}
-	extendDurationFlags(root)
-	makeIntegerFlagsDecimal(root)
-	c.registerCompletions(root)
-	if name := c.extensions.Program(); name != "" {
-		renameProgram(root, name)
+	command.ExtendDurationFlags(root)
+	command.MakeIntegerFlagsDecimal(root)
+	registerCompletions(c, root)
+	if name := c.Extensions.Program(); name != "" {
+		command.RenameProgram(root, name)
 	}
 	return root
-}
-
-// visitAllFlags calls visit for the flags of a command and of all its subcommands.
-func visitAllFlags(cmd *cobra.Command, visit func(*pflag.Flag)) {
-	cmd.Flags().VisitAll(visit)
-	cmd.PersistentFlags().VisitAll(visit)
-	for _, sub := range cmd.Commands() {
-		visitAllFlags(sub, visit)
-	}
-}
-
-// addGroup adds commands that the help lists under one heading.
-func addGroup(parent *cobra.Command, name string, commands ...*cobra.Command) {
-	parent.AddGroup(&cobra.Group{ID: name, Title: name + " Commands:"})
-	for _, cmd := range commands {
-		cmd.GroupID = name
-	}
-	parent.AddCommand(commands...)
 }
 
 // exitCodesHelp describes the exit codes of the program.
@@ -121,7 +108,7 @@ func wrapArgErrors(cmd *cobra.Command) {
 			}
 		}
 		if err != nil {
-			return usageError{err}
+			return command.UsageError{Err: err}
 		}
 		return nil
 	}

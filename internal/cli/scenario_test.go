@@ -9,10 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/cli/command"
 )
 
 func TestErrorsNameTheFlagAsTyped(t *testing.T) {
-	for command, want := range map[string]string{
+	for line, want := range map[string]string{
 		"sim --protocol pbtf":                        `: --protocol pbtf: `,
 		"sim --protocol pbft --set protocol=pbtf":    `: --set protocol=pbtf: `,
 		"sim --protocol pbft --duration 5":           `: --duration 5: `,
@@ -23,7 +24,7 @@ func TestErrorsNameTheFlagAsTyped(t *testing.T) {
 		"sim --protocol pbft --workload marketplace": `: --workload marketplace: .*did you mean "market"\?`,
 	} {
 		var out strings.Builder
-		require.Equal(t, exit.Usage, execute(&common{out: &out, err: &out}, strings.Fields(command)), command)
+		require.Equal(t, exit.Usage, execute(&command.Env{Out: &out, Err: &out}, strings.Fields(line)), line)
 		require.Regexp(t, want, out.String())
 	}
 }

@@ -9,13 +9,16 @@ import (
 	"net"
 
 	"github.com/edgebft/edgebft/internal/base/httpserver"
+	"github.com/edgebft/edgebft/internal/cli/clustercmd"
+	"github.com/edgebft/edgebft/internal/cli/command"
+	"github.com/edgebft/edgebft/internal/cli/portalcmd"
 )
 
 // checkServiceFlags returns an error if a deployed portal or gateway would reject its flags. It opens no file.
 func checkServiceFlags(service string, args []string) error {
-	cmd := gatewayCommand(new(common))
+	cmd := clustercmd.GatewayCommand(new(command.Env))
 	if service == "portal" {
-		cmd = portalServeCommand(new(common))
+		cmd = portalcmd.ServeCommand(new(command.Env))
 	}
 	f := cmd.Flags()
 	f.Bool("json", false, "")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/cli/command"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
@@ -23,6 +24,6 @@ func TestErrorOfAPortalCannotControlTheTerminal(t *testing.T) {
 	defer portal.Close()
 	var out strings.Builder
 	args := strings.Fields("portal federation export --portal " + portal.URL)
-	require.NotZero(t, execute(&common{out: &out, err: &out}, args))
+	require.NotZero(t, execute(&command.Env{Out: &out, Err: &out}, args))
 	require.Contains(t, out.String(), "a[2Jb")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/cli/command"
 )
 
 func TestValidateNetwork(t *testing.T) {
@@ -32,7 +33,7 @@ func TestValidateNetwork(t *testing.T) {
 		{"--reference close.csv", exit.Usage, "", "add --network"},
 	} {
 		var stdout, stderr bytes.Buffer
-		require.Equal(t, c.code, execute(&common{out: &stdout, err: &stderr}, strings.Fields("validate "+c.flags)), c.flags)
+		require.Equal(t, c.code, execute(&command.Env{Out: &stdout, Err: &stderr}, strings.Fields("validate "+c.flags)), c.flags)
 		require.Contains(t, stdout.String(), c.stdout)
 		require.Contains(t, stderr.String(), c.stderr)
 	}

@@ -67,6 +67,18 @@ func Program(t testing.TB, name string, flags ...string) string {
 	return path
 }
 
+// RunGo runs the go command in a directory, with additional environment variables, and returns its output.
+func RunGo(t testing.TB, dir string, env []string, args ...string) string {
+	t.Helper()
+	cmd := exec.Command("go", args...)
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("go %v: %v: %s", args, err, out)
+	}
+	return string(out)
+}
+
 func raceEnabled() bool {
 	info, ok := debug.ReadBuildInfo()
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})

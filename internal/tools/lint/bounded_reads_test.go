@@ -25,7 +25,7 @@ var ownFileReaders = strings.Fields(`
 	experiments/internal/portalfiles/ experiments/lab/calibration_doubts.go experiments/lab/plot.go
 	experiments/node/check.go experiments/node/follower_files.go experiments/node/leaves.go experiments/remote/bench.go
 	experiments/remote/gateway.go experiments/remote/service_check.go experiments/store/
-	internal/cli/portalchannelprice.go internal/cli/portaldemo internal/cluster/epochs.go internal/cluster/gossip.go
+	internal/cli/demo/ internal/cli/portalcmd/channel_price.go internal/cluster/epochs.go internal/cluster/gossip.go
 	internal/cluster/key_rotation.go internal/cluster/predecessor.go internal/base/canonical/strictgen/
 	internal/measure/portalload/ internal/base/platform/ internal/base/proc/ internal/tools/
 	netsim/profile/measure.go nettcp/ portal/internal/portaltest/ protocols/raft/native/

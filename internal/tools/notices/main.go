@@ -20,7 +20,7 @@ import (
 
 // ownFiles matches the embedded files that are this project's work. Any other embedded file needs a notice in its
 // directory.
-var ownFiles = regexp.MustCompile(`^(internal/cli/module/.*|(` + strings.Join([]string{
+var ownFiles = regexp.MustCompile(`^(internal/cli/scaffold/templates/.*|(` + strings.Join([]string{
 	"deploy/systemd", "experiments/(choose/examples|figure|remote/script|report|suite/suites)", "internal/measure/netref",
 	"netsim/(export/page|profile/data|topology/data|topology/shapes)", "portal/internal/page/(html|static)",
 	"abstract/(chain|quorum|zlight)", "internal/(consensus/edge|base/canonical(/strictgen)?)",
