@@ -56,7 +56,10 @@ const (
 	timerAbortThrottle = uint32(0x4104)
 )
 
-var pointThrottleAbort = protocols.Point{Name: "abstract/crowd", Doc: "clients of a stopped instance are queued for its abort history, as with many clients and a long history"}
+var pointThrottleAbort = protocols.Point{
+	Name: "abstract/crowd",
+	Doc:  "clients of a stopped instance are queued for its abort history, as with many clients and a long history",
+}
 
 // newAbortThrottle returns the throttle for an instance that stopped with history h.
 func (x *Replica) newAbortThrottle(h *History) *abortThrottle {

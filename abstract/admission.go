@@ -160,8 +160,9 @@ func (x *Replica) resetAdmissionTimer() {
 	if l.timer != 0 {
 		x.env.CancelTimer(l.timer)
 	}
-	if l.timer, l.requestsAtLastTick = 0, x.load.handledRequests; len(l.clients) > 0 &&
-		!(x.adaptive() && x.isSwitching()) {
+	l.timer = 0
+	l.requestsAtLastTick = x.load.handledRequests
+	if len(l.clients) > 0 && !(x.adaptive() && x.isSwitching()) {
 		l.timer = x.env.SetTimer(2*x.opt.resendInterval, timerAdmission, 0)
 	}
 }

@@ -12,11 +12,17 @@ import (
 // attacks returns the attacks on the framework's switching protocol.
 func attacks(table func() *protocols.MessageTable) []protocols.Attack {
 	return []protocols.Attack{
-		adversary.Own("other-inits", "starts an instance with one init history and sends a replica a different one with a valid proof; its own ABORT breaks the tie where correct replicas ordered requests differently", nil, table,
+		adversary.Own("other-inits",
+			"starts an instance with one init history and sends a replica a different one with a valid proof; "+
+				"its own ABORT breaks the tie where correct replicas ordered requests differently",
+			nil, table,
 			func(c *protocols.Config, _ protocols.Options) adversary.Behaviour {
 				return &conflictingProofAttack{maxFaults: c.F}
 			}),
-		adversary.Own("other-bodies", "signs histories in which the operations of clients' requests are altered, and serves the altered requests when they are fetched", nil, table,
+		adversary.Own("other-bodies",
+			"signs histories in which the operations of clients' requests are altered, "+
+				"and serves the altered requests when they are fetched",
+			nil, table,
 			func(*protocols.Config, protocols.Options) adversary.Behaviour { return new(bodyForger) }),
 	}
 }

@@ -60,7 +60,9 @@ func (x *Replica) voteToEndBackup(client protocols.NodeID) {
 	if client != r.lastClient && (now.Sub(r.lastExecutedAt) < x.opt.delta/contentionWindowDivisor || x.Backlog() > 1) {
 		r.lastContentionAt = now
 	}
-	if r.lastClient, r.lastExecutedAt = client, now; now < r.nextVoteAt {
+	r.lastClient = client
+	r.lastExecutedAt = now
+	if now < r.nextVoteAt {
 		return
 	}
 	r.nextVoteAt, r.previousHistoryLength, r.latestHistoryLength = now.Add(x.votePeriod()),

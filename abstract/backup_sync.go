@@ -59,10 +59,12 @@ func (x *Replica) scheduleSync() {
 // onSyncTimer submits SYNC, unless a transfer makes progress.
 func (x *Replica) onSyncTimer() {
 	s, instance := &x.backupSync, x.backupToSync()
-	if s.timer = 0; instance == 0 {
+	s.timer = 0
+	if instance == 0 {
 		return
 	}
-	if s.timeoutCount++; s.timeoutCount >= s.maxTimeouts {
+	s.timeoutCount++
+	if s.timeoutCount >= s.maxTimeouts {
 		s.progressed, s.maxTimeouts = false, 2*s.maxTimeouts
 	}
 	if !s.progressed && !x.barrier.polling {
@@ -86,7 +88,8 @@ func (x *Replica) onSyncCommand(from protocols.NodeID) {
 		return
 	}
 	x.markStable(x.history.len(), true)
-	if *last = now; x.pinState(from, x.Stable()) == nil {
+	*last = now
+	if x.pinState(from, x.Stable()) == nil {
 		return
 	}
 	m := &syncPoint{

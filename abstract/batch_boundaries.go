@@ -49,7 +49,8 @@ func (x *Replica) continuesOrderedBatch(number uint64) bool {
 func (x *Replica) reopenLastBatch() {
 	start := x.history.len()
 	for start > x.history.start() {
-		if start--; !x.history.splitsBatch(start) {
+		start--
+		if !x.history.splitsBatch(start) {
 			break
 		}
 	}

@@ -20,7 +20,9 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	add("requests that wait for an instance or a checkpoint", x.deferred.requests.len(), maxQueuedRequests)
 	add("requests that wait for the verification of their signatures", x.pipeline.requestCount, history)
 	for i := range x.stoppedInstances {
-		add("clients that received or await an ABORT", len(x.stoppedInstances[i].clientThrottle.proofCarriers)+len(x.stoppedInstances[i].clientThrottle.waitingClients), maxTrackedClients)
+		throttle := x.stoppedInstances[i].clientThrottle
+		add("clients that received or await an ABORT",
+			len(throttle.proofCarriers)+len(throttle.waitingClients), maxTrackedClients)
 	}
 	add("clients in the admission queue", len(x.admission.clients), maxTrackedClients)
 	add("clients with a recorded PANIC", len(x.panics.byClient), maxTrackedClients)

@@ -164,7 +164,8 @@ func (c *Client) sendRequest() {
 // call transmits or retransmits the current attempt.
 func (c *Client) call() {
 	again := c.attempt.called
-	if c.attempt.called = true; again {
+	c.attempt.called = true
+	if again {
 		c.pending.retransmissions++
 	}
 	c.callers[c.kindIndex()].Call(c.attempt.req, again)

@@ -128,8 +128,8 @@ func (c *Client) onStandBy(from protocols.NodeID, m *standBy) {
 	if c.pending.request == nil || m.Instance < c.current.number || slices.Contains(c.attempt.standBySenders, from) {
 		return
 	}
-	if c.attempt.standBySenders = append(c.attempt.standBySenders,
-		from); len(c.attempt.standBySenders) == protocols.WeakQuorum(c.cfg.F) {
+	c.attempt.standBySenders = append(c.attempt.standBySenders, from)
+	if len(c.attempt.standBySenders) == protocols.WeakQuorum(c.cfg.F) {
 		c.noteStopped(c.current.number)
 		c.timers.stop(c.env)
 		c.setTimer(max(c.timers.panicTimeout, c.timeoutCap()), timerPanic)

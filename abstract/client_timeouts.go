@@ -111,7 +111,8 @@ func (l *latencies) recordProbeReply(now protocols.Time, from protocols.NodeID, 
 	}
 	// Take a sample only if the reply answers the probe being timed. A reply to a later probe suggests a lost message,
 	// and the elapsed time would then include a timeout.
-	if l.probeTimestamp = 0; m.Round == l.probeRound {
+	l.probeTimestamp = 0
+	if m.Round == l.probeRound {
 		sample := now.Sub(l.probedAt)
 		l.roundTrip = min(max(l.roundTrip, sample), maxTimeoutFactor*sample)
 		l.lastRoundTrip = l.roundTrip
@@ -318,7 +319,8 @@ func (c *Client) onResendTimer(t protocols.Timer) {
 	if !c.timers.probing || c.timers.retry.Postpone(t) {
 		return
 	}
-	if c.timers.timerID = 0; c.timers.probeSent && c.latencies.probeTimestamp != 0 && !c.timers.probeWaitExtended {
+	c.timers.timerID = 0
+	if c.timers.probeSent && c.latencies.probeTimestamp != 0 && !c.timers.probeWaitExtended {
 		// The probe is still unanswered, so the round trip may exceed the timeout. Wait longer, because another probe
 		// would only queue behind this one.
 		extension := min(probeWaitExtensionFactor*c.env.Now().Sub(c.attempt.startedAt), 2*c.timeoutCap())
@@ -327,7 +329,8 @@ func (c *Client) onResendTimer(t protocols.Timer) {
 		return
 	}
 	to, now := c.timers.retry.OnTimeout(t, c.cfg.Replicas), c.env.Now()
-	if c.timers.probeSent = !c.timers.probeSent; c.timers.probeSent {
+	c.timers.probeSent = !c.timers.probeSent
+	if c.timers.probeSent {
 		c.attempt.contactedAllReplicas = true
 		c.latencies.recordProbe(now, t.Arg, c.timers.retry.Round())
 	} else if c.timers.leaderLacksRequest {

@@ -18,13 +18,41 @@ import (
 // Options are the framework's own options, which every composition has.
 func Options() []protocols.Option {
 	return append([]protocols.Option{
-		{Name: "delta", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(10 * time.Microsecond), Max: int64(time.Hour), ClientHops: 1, Doc: "maximum expected one-way delay; a client panics after this time multiplied by the message delays of the common case"},
-		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "upper bound of the client timeout, which doubles while nothing commits; measured latency may raise the timeout to eight times this value"},
-		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 16384, Tune: []int64{32, 128, 512, 1024}, Doc: "requests between two checkpoints"},
-		{Name: "history_max", Kind: protocols.OptionInt, Default: 4096, Min: 2, Max: 32768, Doc: "maximum requests beyond the last checkpoint that all replicas agree on; further requests wait"},
-		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "interval at which a replica requests missing data"},
-		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 1 << 20, Doc: "requests between durable snapshots, per 16 MiB of a larger state"},
-		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "persist executed requests before replying; if false, a restarted replica is treated as having lost its disk"},
+		{
+			Name: "delta", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond),
+			Min: int64(10 * time.Microsecond), Max: int64(time.Hour), ClientHops: 1,
+			Doc: "maximum expected one-way delay; " +
+				"a client panics after this time multiplied by the message delays of the common case",
+		},
+		{
+			Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second),
+			Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4,
+			Doc: "upper bound of the client timeout, which doubles while nothing commits; " +
+				"measured latency may raise the timeout to eight times this value",
+		},
+		{
+			Name: "checkpoint", Kind: protocols.OptionInt, Default: 128,
+			Min: 1, Max: 16384, Tune: []int64{32, 128, 512, 1024},
+			Doc: "requests between two checkpoints",
+		},
+		{
+			Name: "history_max", Kind: protocols.OptionInt, Default: 4096, Min: 2, Max: 32768,
+			Doc: "maximum requests beyond the last checkpoint that all replicas agree on; further requests wait",
+		},
+		{
+			Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond),
+			Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2,
+			Doc: "interval at which a replica requests missing data",
+		},
+		{
+			Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 1 << 20,
+			Doc: "requests between durable snapshots, per 16 MiB of a larger state",
+		},
+		{
+			Name: "log", Kind: protocols.OptionBool, Default: 1,
+			Doc: "persist executed requests before replying; " +
+				"if false, a restarted replica is treated as having lost its disk",
+		},
 		edge.Option("packed batches, shorter replies, fewer checkpoints, and several batches in flight from a gateway"),
 		pacing.Option(),
 	}, smr.NotaryOptions()...)

@@ -73,7 +73,8 @@ func (x *Replica) onPeerAbort(from protocols.NodeID, m *Abort) {
 		x.onWhere(from, &Where{Instance: m.Instance})
 		x.onBackupAbort(from, m)
 	}
-	if x.handOver(); m.Instance > x.current.number {
+	x.handOver()
+	if m.Instance > x.current.number {
 		x.requestLaterProof(from)
 	}
 }

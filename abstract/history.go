@@ -200,7 +200,9 @@ func (r *proofRules) verifyAndExtract(auth protocols.Auth, path string, proof []
 		case a.Replica < 0 || int(a.Replica) >= n:
 			return History{}, fmt.Errorf("ABORT from node %d, which is not a replica", a.Replica)
 		case i > 0 && a.Replica <= proof[i-1].Replica:
-			return History{}, fmt.Errorf("ABORT of replica %d follows the ABORT of replica %d; signers must be distinct and ascend", a.Replica, proof[i-1].Replica)
+			return History{}, fmt.Errorf(
+				"ABORT of replica %d follows the ABORT of replica %d; signers must be distinct and ascend",
+				a.Replica, proof[i-1].Replica)
 		case a.Instance != proof[0].Instance || a.Next != a.Instance+1:
 			return History{}, fmt.Errorf("ABORT of instance %d with successor %d in a proof of instance %d", a.Instance, a.Next, proof[0].Instance)
 		}
@@ -218,7 +220,8 @@ func (r *proofRules) extractVerified(hash protocols.Hasher, proof []Abort, f int
 	histories := make([]*History, len(proof))
 	for i := range proof {
 		a := &proof[i]
-		if histories[i] = &a.History; !a.omitsHistory() {
+		histories[i] = &a.History
+		if !a.omitsHistory() {
 			continue
 		}
 		j := slices.IndexFunc(proof[:i], func(o Abort) bool { return !o.omitsHistory() && o.historyDigest(hash) == a.Sum })

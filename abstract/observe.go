@@ -245,7 +245,9 @@ func (o *historyChecker) matchTail(at protocols.Time, node protocols.NodeID) {
 		c := o.entryAt(r.matchedLength + 1)
 		if c != nil && !c.matches(r.tail[n]) {
 			if r.instance >= c.instance {
-				o.reportViolation(CommitOrder, at, node, "has request %v at position %d in instance %d, where %v was committed in instance %d", r.tail[n], r.matchedLength+1, r.instance, c.requestID, c.instance)
+				o.reportViolation(CommitOrder, at, node,
+					"has request %v at position %d in instance %d, where %v was committed in instance %d",
+					r.tail[n], r.matchedLength+1, r.instance, c.requestID, c.instance)
 			}
 			break
 		}
@@ -287,7 +289,9 @@ func (o *historyChecker) onInstanceStarted(at protocols.Time, node protocols.Nod
 	r.instance, r.stopped, r.lostDisk = instance, false, r.lostDisk && o.isFinal(instance)
 	o.matchTail(at, node)
 	if need := o.requiredPrefixLength(instance); r.matchedLength < need {
-		o.reportViolation(InitOrder, at, node, "begins instance %d with a history that has the first %d of %d committed requests", instance, r.matchedLength, need)
+		o.reportViolation(InitOrder, at, node,
+			"begins instance %d with a history that has the first %d of %d committed requests",
+			instance, r.matchedLength, need)
 	}
 }
 
@@ -298,7 +302,8 @@ func (o *historyChecker) onCommitted(at protocols.Time, node protocols.NodeID, e
 	commit := observedCommit{at, requestID{node, ev.Timestamp, truncateDigest(ev.Digest)}, instance, length}
 	if length > o.len() && !o.extendCommitted(instance, length) {
 		// This happens if the replicas that have replied skipped part of the history by a state transfer.
-		if o.uncheckedCommits++; len(o.postponedCommits) < maxPostponedCommits {
+		o.uncheckedCommits++
+		if len(o.postponedCommits) < maxPostponedCommits {
 			o.postponedCommits = append(o.postponedCommits, commit)
 		}
 		return
@@ -323,7 +328,10 @@ func (o *historyChecker) onCommitted(at protocols.Time, node protocols.NodeID, e
 		}
 		o.matchTail(at, id)
 		if (r.instance > instance || !o.isFinal(instance)) && !r.hasPrefix(length) {
-			o.reportViolation(CommitOrder, at, node, "accepts a result in instance %d with a history of %d requests, of which replica %d, in instance %d, has the first %d", instance, length, i, r.instance, r.matchedLength)
+			o.reportViolation(CommitOrder, at, node,
+				"accepts a result in instance %d with a history of %d requests, of which replica %d, in instance %d, "+
+					"has the first %d",
+				instance, length, i, r.instance, r.matchedLength)
 		}
 	}
 	for i := range o.abortsByInstance {
@@ -442,7 +450,10 @@ func (o *historyChecker) checkAbortHistory(at protocols.Time, node protocols.Nod
 	}
 	for p := max(h.Start(), o.prunedLength) + 1; p <= need; p++ {
 		if c := o.entryAt(p); !c.matches(requestIDOf(h.At(p))) {
-			o.reportViolation(AbortOrder, at, node, "an abort history of instance %d that was %s has request %v at position %d, where %v was committed in instance %d", instance, how, requestIDOf(h.At(p)), p, c.requestID, c.instance)
+			o.reportViolation(AbortOrder, at, node,
+				"an abort history of instance %d that was %s has request %v at position %d, "+
+					"where %v was committed in instance %d",
+				instance, how, requestIDOf(h.At(p)), p, c.requestID, c.instance)
 			return
 		}
 	}
@@ -495,7 +506,8 @@ func (o *historyChecker) checkExtraction(at protocols.Time, e *instanceAborts, s
 	for _, i := range set {
 		list := e.aborts[i]
 		more = more || variant+1 < len(list)
-		if h := &list[min(variant, len(list)-1)].History; o.isCorrect(protocols.NodeID(i)) {
+		h := &list[min(variant, len(list)-1)].History
+		if o.isCorrect(protocols.NodeID(i)) {
 			correct = append(correct, h)
 		} else {
 			byzantine = append(byzantine, h)

@@ -57,7 +57,8 @@ func (x *Replica) pinState(to protocols.NodeID, position uint64) *pinnedState {
 // unpinState releases the state that is kept for a replica.
 func (x *Replica) unpinState(of protocols.NodeID) {
 	p := x.pinnedStates[of]
-	if x.pinnedStates[of] = nil; p != nil && !slices.Contains(x.pinnedStates, p) {
+	x.pinnedStates[of] = nil
+	if p != nil && !slices.Contains(x.pinnedStates, p) {
 		p.snapshot.Release()
 	}
 }

@@ -166,7 +166,8 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 		x.backup.cursor.position = m.Ordered
 		requests := make([]*protocols.Request, len(m.Requests))
 		for i := range m.Requests {
-			if requests[i] = &m.Requests[i]; x.inBackup() {
+			requests[i] = &m.Requests[i]
+			if x.inBackup() {
 				x.backup.cursor.freshRequests += x.quotaWeight(requests[i].Op)
 			}
 		}

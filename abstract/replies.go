@@ -53,7 +53,8 @@ func (a *Answers) Add(h protocols.Hasher, from protocols.NodeID, m *Resp, r *Req
 				}
 			}
 		}
-		if maxMatching = max(maxMatching, equal); equal >= a.quorum && full != nil && result == nil {
+		maxMatching = max(maxMatching, equal)
+		if equal >= a.quorum && full != nil && result == nil {
 			result = full
 		}
 		if equal+silent == len(a.replies) && i == 0 { // no two answers differ

@@ -76,7 +76,8 @@ func (s *Sim) discountSignatureCost(p *proc, n int64) {
 		return
 	}
 	price := prof.Ed25519
-	if first := &s.scratch.parts[0]; p.pool != nil && len(s.scratch.parts) == 1 {
+	first := &s.scratch.parts[0]
+	if p.pool != nil && len(s.scratch.parts) == 1 {
 		if p.verifier.lastSigner == first.Signer && p.verifier.lastDigest == first.Digest {
 			s.current.workPicos -= price.Single
 		}

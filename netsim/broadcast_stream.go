@@ -46,7 +46,8 @@ func (s *Sim) queueBroadcastStreams(o *output, pl *payload, h *host, it groupIte
 				}
 			}
 		}
-		if m -= ownEndpoints; m > 0 {
+		m -= ownEndpoints
+		if m > 0 {
 			ref, st := s.slabs.streams.take()
 			*st = broadcastStream{
 				payloadRef: o.ref, recipients: it, nic: n, workDoneAt: o.workDoneAt, offsetPicos: o.offsetPicos,

@@ -130,7 +130,8 @@ func (s *Sim) radioStats() (list []RadioStats) {
 		}
 	}
 	for place, r := range byPlace {
-		if i := t.ChannelOf(place); r.Stations > 0 {
+		if r.Stations > 0 {
+			i := t.ChannelOf(place)
 			r.Place, r.Capacity = place, s.tcp.channels[i].capacity(&t.Channels[i], t.RadioOf(place))
 			list = append(list, r)
 		}

@@ -174,7 +174,8 @@ func (s *Sim) onRunProcess(p *proc, count uint32) {
 	for _, l := range p.lanes {
 		s.scheduleNextWake(l)
 	}
-	if s.assignCores(h); h.sched.running[core] == nil { // no other process needs the core, so the core sleeps too
+	s.assignCores(h)
+	if h.sched.running[core] == nil { // no other process needs the core, so the core sleeps too
 		h.cpu.busyUntil[core] = min(s.cpuWorkEndTime(h, s.now, h.wakeCosts.After), endOfTime)
 		p.stats.CPU += h.cpu.busyUntil[core] - s.now
 	}

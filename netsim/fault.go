@@ -106,7 +106,8 @@ func formatNodes(ids []protocols.NodeID) string {
 	}
 	list := make([]string, len(ids))
 	for i, id := range ids {
-		if list[i] = id.Name(); id == Leader {
+		list[i] = id.Name()
+		if id == Leader {
 			list[i] = "leader"
 		}
 	}

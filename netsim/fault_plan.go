@@ -94,7 +94,8 @@ func (s *Sim) compileFault(f Fault) (*faultState, error) {
 			}
 			if p.pool != nil && p.pool.load != nil && f.mayRestartProcess() {
 				if _, ok := p.pool.load.(protocols.Restarter); !ok {
-					return nil, fmt.Errorf("%s: the load of client %d does not implement protocols.Restarter, so its process cannot crash; pause it, or partition it off",
+					return nil, fmt.Errorf("%s: the load of client %d does not implement protocols.Restarter, "+
+						"so its process cannot crash; pause it, or partition it off",
 						f.Kind, p.node)
 				}
 			}
@@ -207,7 +208,8 @@ func (s *Sim) scheduleFault(i int, at int64) {
 	x.scheduled = true
 	x.begin = min(at, endOfTime)
 	at, x.end = x.begin, saturatingAdd(x.begin, int64(x.For))
-	if list := s.faults.upcomingLinkFaults; x.isLinkFault() {
+	if x.isLinkFault() {
+		list := s.faults.upcomingLinkFaults
 		next := sort.Search(len(list), func(i int) bool { return list[i].begin > x.begin })
 		s.faults.upcomingLinkFaults = slices.Insert(list, next, x)
 	}

@@ -167,8 +167,10 @@ func (s *Sim) sendSegment(f *flow) {
 		return
 	}
 	first := *f.firstUnsent()
-	if s.fillTCPStream(f); f.stream.Unsent() > 0 {
-		if p := s.sendPacket(f, f.stream.Send(s.now), first.sentAt); f.from.host.station != nil {
+	s.fillTCPStream(f)
+	if f.stream.Unsent() > 0 {
+		p := s.sendPacket(f, f.stream.Send(s.now), first.sentAt)
+		if f.from.host.station != nil {
 			f.growablePacket = p
 		}
 	}

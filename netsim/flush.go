@@ -89,7 +89,8 @@ type turn struct {
 
 // add appends a step, or begins the next turn with it. ready is the arrival time of its input.
 func (t *turn) add(ready, start, end int64) {
-	if t.steps++; ready > t.firstStepEnd || t.steps > maxTurnSteps {
+	t.steps++
+	if ready > t.firstStepEnd || t.steps > maxTurnSteps {
 		*t = turn{start, end, 1}
 	}
 }

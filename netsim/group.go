@@ -137,7 +137,8 @@ func (it *groupIter) next(s *Sim) (ep int32, ok bool) {
 // nextMember returns the next endpoint of the current segment.
 func (it *groupIter) nextMember() int32 {
 	ep := it.endpoints[it.memberIndex]
-	if it.memberIndex++; it.memberIndex == len(it.endpoints) {
+	it.memberIndex++
+	if it.memberIndex == len(it.endpoints) {
 		it.memberIndex = 0
 	}
 	it.membersLeft--
@@ -146,10 +147,12 @@ func (it *groupIter) nextMember() int32 {
 
 // nextSegment advances to the next segment, and returns false if none is left.
 func (it *groupIter) nextSegment(s *Sim) bool {
-	if it.segmentsLeft--; it.segmentsLeft <= 0 {
+	it.segmentsLeft--
+	if it.segmentsLeft <= 0 {
 		return false
 	}
-	if it.segment++; it.segment == len(it.group.segments) {
+	it.segment++
+	if it.segment == len(it.group.segments) {
 		it.segment = 0
 	}
 	it.enterSegment(s)

@@ -67,7 +67,8 @@ func (s *Sim) checkTriggers(at int64, node protocols.NodeID, ev *protocols.Event
 		}
 		if x.On.Event == ev.Kind && (x.On.Note == "" || x.On.Note == ev.Note) &&
 			(x.On.Node == protocols.Nobody || x.On.Node == node) {
-			if x.triggerCount++; x.triggerCount == x.On.Nth {
+			x.triggerCount++
+			if x.triggerCount == x.On.Nth {
 				s.scheduleFault(i, max(saturatingAdd(at, int64(x.At)), s.now))
 				continue
 			}
@@ -100,7 +101,8 @@ func (s *Sim) onFault(i uint32, phase int32) {
 	}
 	note := ""
 	if s.trace.hasSink {
-		if note = "ends: " + x.String(); begin {
+		note = "ends: " + x.String()
+		if begin {
 			note = "begins: " + x.String()
 		}
 	}

@@ -53,8 +53,8 @@ func (s *Sim) Boots(id protocols.NodeID) ([]protocols.Boot, error) {
 	p := s.endpoints[s.directory.lookup(id)[0]].proc
 	boots := make([]protocols.Boot, len(p.lanes))
 	for i, l := range p.lanes {
-		if boots[i] = (protocols.Boot{Kind: protocols.Wiped, Incarnation: p.incarnation + 1}); p.disk.wiped ||
-			p.firstUnreadableRecord() != nil {
+		boots[i] = protocols.Boot{Kind: protocols.Wiped, Incarnation: p.incarnation + 1}
+		if p.disk.wiped || p.firstUnreadableRecord() != nil {
 			continue
 		}
 		boots[i].Kind = protocols.Recovered

@@ -244,7 +244,8 @@ func (s *Sim) delayAndCorrupt(fx *linkEffects, pl *payload, dst int32, at int64,
 // its own end, but a successor applies its own delay to that copy. maxJitter is the sum of the faults' Jitter values.
 func (s *Sim) applyDelayFaults(maxJitter int64, pl *payload, dst int32, at int64) int64 {
 	var drawn int64
-	if d := jitter.Uniform(maxJitter); s.cfg.Topology.IndependentJitter {
+	d := jitter.Uniform(maxJitter)
+	if s.cfg.Topology.IndependentJitter {
 		drawn = d.Sample(s.draw(drawDelay, pl.src, dst, pl.sendNumber))
 	} else if d > 0 {
 		drawn = jitter.Delay(d, s.draw(drawDelay, s.endpoints[pl.src].hostID, s.endpoints[dst].hostID, 0), at)
@@ -258,7 +259,8 @@ func (s *Sim) applyDelayFaults(maxJitter int64, pl *payload, dst int32, at int64
 		drawn -= part
 		for entered := at; x != nil; x = s.faults.successor(x, src, to) {
 			due := saturatingAdd(saturatingAdd(entered, int64(x.Delay)), min(part, int64(x.Jitter)))
-			if at = max(at, min(due, x.endTime())); due <= x.endTime() {
+			at = max(at, min(due, x.endTime()))
+			if due <= x.endTime() {
 				break
 			}
 		}

@@ -72,7 +72,8 @@ func (n *nic) serve(ready int64, q, r uint64) int64 {
 		n.busyUntil, n.remainder = ready, 0
 	}
 	n.busyUntil = saturatingAdd(n.busyUntil, int64(q))
-	if n.remainder += r; n.remainder >= n.rate && n.rate > 0 {
+	n.remainder += r
+	if n.remainder >= n.rate && n.rate > 0 {
 		n.remainder -= n.rate
 		n.busyUntil++
 	}

@@ -128,7 +128,8 @@ func (s *Sim) Overruns() (list []Overrun) {
 		check(m, bytesIn(m.lastAt, uint64(spec.Rate)), spec.Burst+defaultMTU, "channel %s", spec.Name)
 	}
 	for i, u := range s.tcp.uplinks {
-		if p := &s.cfg.Topology.Places[i]; u != nil {
+		if u != nil {
+			p := &s.cfg.Topology.Places[i]
 			check(u.up.meter, p.Uplink.Up.BytesBy(u.up.meter.lastAt), 0, "the uplink from %s", p.Name)
 			check(u.down.meter, p.Uplink.Down.BytesBy(u.down.meter.lastAt), 0, "the uplink to %s", p.Name)
 		}

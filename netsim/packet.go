@@ -104,7 +104,8 @@ func (s *Sim) sendPacket(f *flow, seg tcp.Segment, sentAt int64) *packet {
 // forwardPacket moves a packet that has completed a hop to the next one.
 func (s *Sim) forwardPacket(p *packet) {
 	from, to := p.flow.from.host, p.flow.to.host
-	if p.hop++; p.hop == hopSiteIn && p.flow.siteIn == nil {
+	p.hop++
+	if p.hop == hopSiteIn && p.flow.siteIn == nil {
 		p.hop++
 	}
 	if p.hop == hopChannelDown && to.station == nil {
@@ -223,7 +224,8 @@ func (s *Sim) dropPacket(p *packet) {
 func (s *Sim) freePacket(p *packet) {
 	f := p.flow
 	s.tcp.packets.put(p.ref)
-	if f.packetsInTransit--; f.closed && f.packetsInTransit == 0 {
+	f.packetsInTransit--
+	if f.closed && f.packetsInTransit == 0 {
 		s.dropMessages(f, DropCrash)
 	}
 }

@@ -119,7 +119,8 @@ func (c *Config) checkPath(from, to int, p *topology.Path) error {
 		return fmt.Errorf("%s loses %d ppm; allowed are 0 to 999999", name, p.LossPPM)
 	}
 	if p.LossPPM > 0 && c.Transport == Stream {
-		return fmt.Errorf("%s loses %d ppm, but transport \"stream\" loses nothing: choose transport \"tcp\" (loss becomes delay) or \"datagram\" (loss is loss), or remove the loss",
+		return fmt.Errorf("%s loses %d ppm, but transport \"stream\" loses nothing: "+
+			"choose transport \"tcp\" (loss becomes delay) or \"datagram\" (loss is loss), or remove the loss",
 			name, p.LossPPM)
 	}
 	return nil

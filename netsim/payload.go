@@ -51,7 +51,8 @@ type payload struct {
 
 func (s *Sim) releasePayload(ref uint32) {
 	p := s.slabs.payloads.get(ref)
-	if p.refCount--; p.refCount == 0 {
+	p.refCount--
+	if p.refCount == 0 {
 		p.msg, p.hasBadSeal, p.signature, p.causalEdges = nil, nil, nil, nil
 		s.slabs.payloads.put(ref)
 	}

@@ -88,7 +88,8 @@ func (s *Sim) startDeliveryScheduler() error {
 	}
 	for _, h := range s.hosts {
 		if !hasNoCPUCosts(h.profile) || h.tx.rate > 0 || h.rx.rate > 0 {
-			return fmt.Errorf("netsim: %s has CPU costs or a link with a rate, and priorities decide when messages arrive: leave the profile out and give it a Link without rates",
+			return fmt.Errorf("netsim: %s has CPU costs or a link with a rate, "+
+				"and priorities decide when messages arrive: leave the profile out and give it a Link without rates",
 				h.name)
 		}
 	}

@@ -166,7 +166,8 @@ func (q *radixHeap) refill() {
 	digit := bits.TrailingZeros16(q.bucketMasks[level])
 	b := &q.buckets[level][digit]
 	q.lastPopTime = b.minTime
-	if q.bucketMasks[level] &^= 1 << digit; q.bucketMasks[level] == 0 {
+	q.bucketMasks[level] &^= 1 << digit
+	if q.bucketMasks[level] == 0 {
 		q.levelMask &^= 1 << level
 	}
 	if cap(q.currentEvents) > 1<<14 && len(q.currentEvents) < cap(q.currentEvents)/4 {

@@ -55,7 +55,8 @@ func (e *env) QueueDelay(to protocols.NodeID) time.Duration {
 		return e.sim.tcpQueueDelay(e.lane.proc, to)
 	}
 	u, now := &e.lane.proc.uplink, e.sim.current.start
-	if u.prune(now); len(u.queued) == 0 {
+	u.prune(now)
+	if len(u.queued) == 0 {
 		return 0
 	}
 	return time.Duration(max(now-u.queued[0].sentAt, 1))

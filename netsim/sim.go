@@ -283,8 +283,8 @@ func (s *Sim) start() error {
 		free := hasNoCPUCosts(h.profile)
 		h.sharedNIC = h.laneCount > 1
 		// With fewer than two cores per process, processes are single-threaded and time-sliced.
-		if h.sched.enabled = h.wakeCosts != nil && len(h.procs) > 1 &&
-			len(h.cpu.busyUntil) < 2*len(h.procs); h.sched.enabled {
+		h.sched.enabled = h.wakeCosts != nil && len(h.procs) > 1 && len(h.cpu.busyUntil) < 2*len(h.procs)
+		if h.sched.enabled {
 			h.sched.running = make([]*proc, len(h.cpu.busyUntil))
 		}
 		h.parallelAdmission = !free && len(h.cpu.busyUntil) > 1 && !h.sched.enabled

@@ -33,7 +33,8 @@ func (e *env) NewState() protocols.State {
 
 // Write implements io.Writer.
 func (x *state) Write(b []byte) (int, error) {
-	if x.wait(); len(x.pending) == 0 {
+	x.wait()
+	if len(x.pending) == 0 {
 		x.size += int64(len(b))
 		return x.data.Write(b)
 	}
@@ -119,7 +120,8 @@ func (x *state) Busy() bool { return x.job != nil && x.sim.current.start < x.job
 
 // wait models a lane that blocks on a busy state: the current step does the remaining work.
 func (x *state) wait() {
-	if c := &x.sim.current; x.Busy() {
+	if x.Busy() {
+		c := &x.sim.current
 		picos, bytes := x.job.stop(c.start)
 		c.workPicos, x.syncedSize = min(c.workPicos+picos, endOfTime), x.syncedSize-bytes
 	}

@@ -207,7 +207,8 @@ func (s *Sim) step(l *lane, it *inboxItem, start int64, core int) {
 	}
 	c.active = false
 	if l.boundedNode != nil {
-		if l.stepsSinceBoundsCheck++; l.stepsSinceBoundsCheck >= s.cfg.BoundsEvery {
+		l.stepsSinceBoundsCheck++
+		if l.stepsSinceBoundsCheck >= s.cfg.BoundsEvery {
 			s.checkBounds(l, start)
 		}
 	}

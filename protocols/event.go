@@ -51,7 +51,10 @@ const (
 	NoteLearns = "learns"
 )
 
-var eventNames = [...]string{"?", "executed", "rolled-back", "final", "committed", "view-change", "new-view", "checkpoint", "transfer", "invoked", "accepted", "suspect", "duplicate", "protocol", "unfit"}
+var eventNames = [...]string{
+	"?", "executed", "rolled-back", "final", "committed", "view-change", "new-view", "checkpoint",
+	"transfer", "invoked", "accepted", "suspect", "duplicate", "protocol", "unfit",
+}
 
 func (k EventKind) String() string {
 	if int(k) < len(eventNames) {

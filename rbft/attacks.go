@@ -43,12 +43,18 @@ func Attacks() []protocols.Attack {
 		})
 	}
 	return []protocols.Attack{
-		attack("worst-attack-1", "against a correct master primary: floods its node, propagates no requests, and floods the master instance instead of participating", false,
+		attack("worst-attack-1",
+			"against a correct master primary: "+
+				"floods its node, propagates no requests, and floods the master instance instead of participating",
+			false,
 			protocols.Option{
 				Name: "victim", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas - 1,
 				Doc: "node of the master's primary",
 			}),
-		attack("worst-attack-2", "with a colluding master primary: throttles proposals, propagates no requests, and floods the backup instances instead of participating", true,
+		attack("worst-attack-2",
+			"with a colluding master primary: "+
+				"throttles proposals, propagates no requests, and floods the backup instances instead of participating",
+			true,
 			protocols.Option{
 				Name: "propose", Kind: protocols.OptionInt, Default: 1000, Min: 1, Max: 1 << 40,
 				Doc: "requests per second that it proposes as the master's primary",

@@ -94,7 +94,8 @@ func (c *timestampSet) add(t uint64) {
 	default:
 		c.ranges = slices.Insert(c.ranges, i, timestampRange{t, t})
 	}
-	if c.count++; c.count > clientWindow {
+	c.count++
+	if c.count > clientWindow {
 		c.count--
 		if oldest := &c.ranges[0]; oldest.first < oldest.last {
 			oldest.first++

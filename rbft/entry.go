@@ -16,7 +16,8 @@ import (
 // fixedOptions are the PBFT options that RBFT users cannot set. An instance never starts a view change by itself, so
 // the view change timeouts only bound the backoff of retransmissions.
 var fixedOptions = map[string]int64{
-	"view_change_timeout": int64(time.Minute), "view_change_timeout_max": int64(10 * time.Minute), "fairness": 8, "batch_bytes": 16 << 20, "ask_all": 0, "idle_delay": 0,
+	"view_change_timeout": int64(time.Minute), "view_change_timeout_max": int64(10 * time.Minute),
+	"fairness": 8, "batch_bytes": 16 << 20, "ask_all": 0, "idle_delay": 0,
 }
 
 // Options returns the options of RBFT, including the PBFT options that apply to its instances.

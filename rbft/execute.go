@@ -72,7 +72,8 @@ func (x *execution) Receive(e *protocols.Envelope, m protocols.Message, v protoc
 	case *canVotePost:
 		x.onInstanceCanVote(m)
 	case *lossLoggedPost:
-		if x.diskLoss.unconfirmedInstances--; x.diskLoss.unconfirmedInstances == 0 {
+		x.diskLoss.unconfirmedInstances--
+		if x.diskLoss.unconfirmedInstances == 0 {
 			x.diskLoss.log.Compact(&LossRecord{Over: true})
 		}
 	case *deliverPost:

@@ -197,7 +197,8 @@ func (x *propagation) onMissingRequests(m *missingRequestsPost) {
 			clear(x.fetch.queries)
 		}
 		x.fetch.queries[id] = last
-		if ask = append(ask, id); last.tries > maxQueriesBeforeFetch {
+		ask = append(ask, id)
+		if last.tries > maxQueriesBeforeFetch {
 			overdue = append(overdue, id)
 		}
 	}
@@ -210,7 +211,8 @@ func (x *propagation) onMissingRequests(m *missingRequestsPost) {
 	var some, unknown protocols.Group
 	for i := range min(x.weakQuorum, len(x.peers)) {
 		peer := x.peers[(first+i)%len(x.peers)]
-		if some = append(some, peer); !x.fetch.queryCapablePeers.Has(int(peer)) {
+		some = append(some, peer)
+		if !x.fetch.queryCapablePeers.Has(int(peer)) {
 			unknown = append(unknown, peer)
 		}
 	}
@@ -235,7 +237,8 @@ func (x *propagation) onFetch(from protocols.NodeID, m *Fetch) {
 	size := 0
 	for _, id := range m.Idents[:min(len(m.Idents), maxRequestsPerPropagate)] {
 		if q := x.pool.get(id); q != nil && q.body != nil {
-			if size += len(q.body.Op) + len(q.body.Auth); len(out) > 0 && size > 16*maxPropagateBytes {
+			size += len(q.body.Op) + len(q.body.Auth)
+			if len(out) > 0 && size > 16*maxPropagateBytes {
 				break
 			}
 			if x.fetch.responseBudget.Allow(from, budget.Of(TagPropagate, q.id.Digest), q.body.Msgsize()) {

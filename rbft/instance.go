@@ -218,7 +218,8 @@ func (x *instance) Timeout(t protocols.Timer) {
 			missing = append(missing, id)
 		}
 	}
-	if x.missingRequests = nil; len(missing) > 0 {
+	x.missingRequests = nil
+	if len(missing) > 0 {
 		x.env.Post(lanePropagation, &missingRequestsPost{idents: missing})
 		// Recheck calls Ready, which adds the requests that are still missing to x.missingRequests again.
 		x.orderer.Recheck()

@@ -162,7 +162,8 @@ func (x *monitor) resetMeasurements(now protocols.Time) {
 	x.view.masterIdleSince, x.view.allInstancesIdleSince, x.suspectedUntil = now, now, now
 	for _, k := range x.tracker.pending {
 		if t := x.tracker.requests[k]; t != nil && !t.masterOrdered() {
-			if t.start = now; t.maxLatency > 0 { // the backups will not order it again, so it must keep a limit
+			t.start = now
+			if t.maxLatency > 0 { // the backups will not order it again, so it must keep a limit
 				t.maxLatency = max(t.maxLatency, inheritedLatencyFactor*x.limits.maxRequestLatency)
 			}
 		}

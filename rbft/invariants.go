@@ -170,12 +170,15 @@ func (x *justificationChecker) checkPrepare(at protocols.Time, node protocols.No
 		}
 		others := 0
 		if c := x.propagatedBy[k]; c != nil {
-			if others = c.Len(); c.Has(int(node)) {
+			others = c.Len()
+			if c.Has(int(node)) {
 				others--
 			}
 		}
 		if others < x.maxFaulty {
-			x.reportViolation(at, node, "sends PREPARE for request %d of client %s, which only %d other nodes have propagated", k.Timestamp, k.Client.Name(), others)
+			x.reportViolation(at, node,
+				"sends PREPARE for request %d of client %s, which only %d other nodes have propagated",
+				k.Timestamp, k.Client.Name(), others)
 			return
 		}
 	}

@@ -63,7 +63,8 @@ func (x *monitor) recordDecisionInterval(m *orderedPost, now protocols.Time) {
 	var own, first time.Duration
 	for _, id := range m.idents {
 		if t := x.tracker.requests[id.key()]; t != nil && t.orderedBy&(1<<m.instance) == 0 {
-			if own = max(own, now.Sub(t.start)); t.orderedBy == 0 {
+			own = max(own, now.Sub(t.start))
+			if t.orderedBy == 0 {
 				first = max(first, now.Sub(t.start))
 			}
 		}

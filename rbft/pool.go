@@ -82,7 +82,8 @@ func (p *requestPool) setBody(q *poolEntry, r *protocols.Request) {
 func (p *requestPool) markClosed(q *poolEntry) {
 	p.openCount--
 	p.openBytes -= q.opBytes
-	if p.openByClient[q.id.Client]--; p.openByClient[q.id.Client] == 0 {
+	p.openByClient[q.id.Client]--
+	if p.openByClient[q.id.Client] == 0 {
 		delete(p.openByClient, q.id.Client)
 	}
 }

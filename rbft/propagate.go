@@ -331,7 +331,8 @@ func (x *propagation) onPropagate(from int, m *Propagate) {
 
 func (x *propagation) reportBadSignature(from int) {
 	// To limit the number of events, report only a peer's 1st, 2nd, 4th, 8th, ... invalid signature.
-	if x.badSignatureCounts[from]++; x.badSignatureCounts[from]&(x.badSignatureCounts[from]-1) == 0 {
+	x.badSignatureCounts[from]++
+	if x.badSignatureCounts[from]&(x.badSignatureCounts[from]-1) == 0 {
 		x.env.Emit(protocols.Event{
 			Kind: protocols.EventSuspect, Peer: protocols.NodeID(from), Seq: x.badSignatureCounts[from],
 			Note: "forwards requests with bad signatures",

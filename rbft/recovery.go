@@ -40,7 +40,8 @@ func (x *execution) resumeInstances(boot protocols.Boot) {
 // after a stable checkpoint, so the application state has been restored by then.
 func (x *execution) onInstanceCanVote(m *canVotePost) {
 	x.diskLoss.recovered = x.diskLoss.recovered || m.recovered
-	if x.diskLoss.votingInstances++; x.diskLoss.votingInstances != instanceCount(x.cfg) {
+	x.diskLoss.votingInstances++
+	if x.diskLoss.votingInstances != instanceCount(x.cfg) {
 		return
 	}
 	if x.diskLoss.recovered {

@@ -79,7 +79,8 @@ func bugPrepareBeforeReady(lanes []protocols.Node) {
 			next(m)
 			for _, id := range added {
 				rest := slices.DeleteFunc(x.readyRequests[id.key()], func(held Ident) bool { return held == id })
-				if x.readyRequests[id.key()] = rest; len(rest) == 0 {
+				x.readyRequests[id.key()] = rest
+				if len(rest) == 0 {
 					delete(x.readyRequests, id.key())
 				}
 			}

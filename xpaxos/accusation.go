@@ -51,7 +51,8 @@ func (m *ViewChange) validPrepares(g *Groups) bool {
 	}
 	last := m.Stable.Seq
 	for i := range m.Prepares {
-		if last++; m.Prepares[i].Seq != last {
+		last++
+		if m.Prepares[i].Seq != last {
 			return false
 		}
 	}

@@ -25,7 +25,10 @@ func attacks() []protocols.Attack {
 			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
 				return &selectiveLogAttack{recipient: protocols.NodeID(o.Int("to") % c.N)}
 			},
-			protocols.Option{Name: "to", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas - 1, Doc: "index of the replica that receives the log, modulo n"}),
+			protocols.Option{
+				Name: "to", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas - 1,
+				Doc: "index of the replica that receives the log, modulo n",
+			}),
 		attack("alarm", "sends only SUSPECTs, before 2Δ elapse: for the current view, even if passive, and for the next view in which it is active",
 			func(c *protocols.Config, _ protocols.Options) adversary.Behaviour {
 				o := newOptions(c.Options)
@@ -38,9 +41,13 @@ func attacks() []protocols.Attack {
 				return &replaceBatchesAttack{period: o.Duration("period")}
 			}, period),
 		{
-			Name:    "forget",
-			Doc:     "periodically discards its state, ends the view, and continues while ignoring the VIEW-CHANGEs of f replicas",
-			Options: []protocols.Option{period, {Name: "first", Kind: protocols.OptionInt, Default: 1, Min: 1, Max: protocols.MaxReplicas - 1, Doc: "first ignored replica, as an offset from the attacker"}},
+			Name: "forget",
+			Doc: "periodically discards its state, ends the view, " +
+				"and continues while ignoring the VIEW-CHANGEs of f replicas",
+			Options: []protocols.Option{period, {
+				Name: "first", Kind: protocols.OptionInt, Default: 1, Min: 1, Max: protocols.MaxReplicas - 1,
+				Doc: "first ignored replica, as an offset from the attacker",
+			}},
 			New: func(c *protocols.Config, o protocols.Options, _ protocols.Group) protocols.Adversary {
 				return nodeWrapper(func(n protocols.Node) protocols.Node {
 					return &stateLossAttack{

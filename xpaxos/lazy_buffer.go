@@ -68,7 +68,9 @@ func (a *lazyBuffer) addEntry(e bufferedEntry) {
 func (a *lazyBuffer) popEntry() bufferedEntry {
 	e := a.entries[0]
 	a.entries[0] = bufferedEntry{}
-	if a.entries, a.bytes = a.entries[1:], a.bytes-e.size(); len(a.entries) == 0 {
+	a.entries = a.entries[1:]
+	a.bytes -= e.size()
+	if len(a.entries) == 0 {
 		a.entries = nil
 	}
 	return e

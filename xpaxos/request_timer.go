@@ -50,7 +50,8 @@ const (
 // startRequestTimer starts timer_req for a request, or restarts it.
 func (x *Replica) startRequestTimer(q *resentRequest) {
 	w := &x.requestTimer
-	if q.waitingSince = x.env.Now(); q.timerElem != nil {
+	q.waitingSince = x.env.Now()
+	if q.timerElem != nil {
 		w.waitingRequests.MoveToBack(q.timerElem)
 		return
 	}
@@ -211,7 +212,8 @@ func (x *Replica) onOffer(from protocols.NodeID, m *probe.Offer) {
 // place, because the view would end if newer requests overtook it.
 func (x *Replica) enqueueResentRequest(q *resentRequest) {
 	k := q.request.Key()
-	if x.submit(q.request); !q.awaitsQueueSpace && !x.normal.contains(k) && !x.isExecuted(k) &&
+	x.submit(q.request)
+	if !q.awaitsQueueSpace && !x.normal.contains(k) && !x.isExecuted(k) &&
 		len(x.requestTimer.refusedRequests) < maxResends {
 		q.awaitsQueueSpace, x.requestTimer.refusedRequests = true, append(x.requestTimer.refusedRequests, q)
 	}

@@ -114,7 +114,9 @@ func (x *Replica) onReSend(m *ReSend) {
 		}
 		q.needsSigning = true
 	}
-	if q.ownReplySigned, q.signedReplySent = false, false; q.request == nil {
+	q.ownReplySigned = false
+	q.signedReplySent = false
+	if q.request == nil {
 		q.request, q.receivedAt = r, x.env.Now()
 	}
 	x.serveResentRequest(q)

@@ -139,7 +139,9 @@ func (x *Replica) onFetchState(from protocols.NodeID, m *smr.FetchState) {
 				return
 			}
 			x.servedState.snapshot.Release()
-			if x.servedState.proof, x.servedState.snapshot = x.log.stable, snapshot; x.log.stable.Seq == 0 {
+			x.servedState.proof = x.log.stable
+			x.servedState.snapshot = snapshot
+			if x.log.stable.Seq == 0 {
 				x.servedState.proof.Digest = x.epoch.initialStateDigest
 			}
 		}

@@ -19,14 +19,16 @@ func (x *Replica) vouchBarrier() func() bool {
 		return func() bool { return x.log.lastExecuted >= slot }
 	}
 	until, slot := x.env.Now().Add(2*x.opt.delta), x.checkpoints.highestProof.Seq
-	if x.vouching.until = until; x.vouching.timer == 0 {
+	x.vouching.until = until
+	if x.vouching.timer == 0 {
 		x.onVouchTimeout()
 	}
 	return func() bool { return x.env.Now() >= until && x.log.lastExecuted >= slot && !x.diskLoss.recovering() }
 }
 
 func (x *Replica) onVouchTimeout() {
-	if x.vouching.timer = 0; x.env.Now() >= x.vouching.until {
+	x.vouching.timer = 0
+	if x.env.Now() >= x.vouching.until {
 		return
 	}
 	x.vouching.timer = x.env.SetTimer(x.opt.delta, timerVouch, 0)

@@ -163,7 +163,8 @@ func (b *instance) Start(env protocols.Env, boot protocols.Boot) {
 		return b.newestLog
 	})
 	b.innerReplica = multiplexLanes(b.innerProtocol, b.innerProtocol.NewReplica(b.config))
-	if b.env = b.newEnv(env.Sub(abstract.InnerPath)); b.Adaptive() {
+	b.env = b.newEnv(env.Sub(abstract.InnerPath))
+	if b.Adaptive() {
 		b.innerMessages = b.innerProtocol.Messages()
 	}
 	b.innerReplica.Start(b.env, boot)
@@ -295,8 +296,10 @@ func (b *instance) deliverOrdered(o *orderLog) {
 		a := o.entryAt(next)
 		bundleBytes += a.bundleSize
 		m, whole := decode(a.op) // a malformed request gets instance 0 and is ignored
-		if known := true; !whole && b.innerMessages != nil {
-			if m, known = o.reassemble(next); !known && m.Instance == b.replica.Number() {
+		if !whole && b.innerMessages != nil {
+			var known bool
+			m, known = o.reassemble(next)
+			if !known && m.Instance == b.replica.Number() {
 				b.replica.Lose(m.Instance)
 			}
 		}

@@ -44,7 +44,8 @@ func (o *orderLog) BundleIn(op []byte) []byte {
 func (o *orderLog) window(end uint64, maxBytes int) int {
 	entries := o.entries[:len(o.entries)-int(o.version-end)]
 	for n := 1; o.hasBundles && n <= min(len(entries), retainedRequests); n++ {
-		if maxBytes -= entries[len(entries)-n].bundleSize; maxBytes <= 0 {
+		maxBytes -= entries[len(entries)-n].bundleSize
+		if maxBytes <= 0 {
 			return n
 		}
 	}

@@ -89,7 +89,8 @@ func (b *caller) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 	if e.Path != b.client.Env().Path() {
 		inner, resp := splitMergedReply(m)
 		from := e.From
-		if b.innerClient.Receive(e, inner, v); resp != nil {
+		b.innerClient.Receive(e, inner, v)
+		if resp != nil {
 			b.client.Receive(&protocols.Envelope{From: from, To: b.client.Env().Self(), Path: b.client.Env().Path()},
 				resp, v)
 		}

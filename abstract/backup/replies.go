@@ -29,7 +29,9 @@ type outbox struct {
 // Reply sends RESP of an adaptive Backup.
 func (b *instance) Reply(client protocols.NodeID, m *abstract.Resp) {
 	b.flushOutbox()
-	if b.outbox.client, b.outbox.resp = client, m; !b.outbox.buffering {
+	b.outbox.client = client
+	b.outbox.resp = m
+	if !b.outbox.buffering {
 		b.flushOutbox()
 	}
 }

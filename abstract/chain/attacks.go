@@ -56,7 +56,8 @@ func (t *forger) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m
 		r := forged.Items[0].Request.Request.Clone()
 		r.Op = append(slices.Clone(r.Op), 1)
 		forged.Items[0].Request.Request = *r
-		if c = t.reauthenticate(e, &forged); m.Tag() == tagPackedChain {
+		c = t.reauthenticate(e, &forged)
+		if m.Tag() == tagPackedChain {
 			m = pack(c)
 		} else {
 			m = c

@@ -18,8 +18,17 @@ func Kind(lowLoad time.Duration) abstract.Kind {
 		Queues: true, Delays: func(_, f int) int { return 3*f + 2 }, Messages: messages(), Attacks: attacks(),
 		SharesBatches: true, Sequential: true,
 		Options: []protocols.Option{
-			{Name: "chain_batch", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: 4096, Tune: []int64{4, 16, 64, 128, 400, 1024}, Doc: "maximum requests per CHAIN; 1 disables batching"},
-			{Name: "low_load", Kind: protocols.OptionDuration, Default: int64(lowLoad), Min: 0, Max: int64(time.Hour), Doc: "Chain aborts after serving a single client for this long, so that a lower-latency instance takes over; 0 means never"},
+			{
+				Name: "chain_batch", Kind: protocols.OptionInt, Default: 64,
+				Min: 1, Max: 4096, Tune: []int64{4, 16, 64, 128, 400, 1024},
+				Doc: "maximum requests per CHAIN; 1 disables batching",
+			},
+			{
+				Name: "low_load", Kind: protocols.OptionDuration, Default: int64(lowLoad),
+				Min: 0, Max: int64(time.Hour),
+				Doc: "Chain aborts after serving a single client for this long, " +
+					"so that a lower-latency instance takes over; 0 means never",
+			},
 		},
 		NewInstance: func(x *abstract.Replica) abstract.Instance {
 			o := x.Config().Options

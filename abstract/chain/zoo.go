@@ -16,7 +16,9 @@ func Mistakes(of protocols.Entry) []zoo.Mistake {
 			NewReplica: abstract.MistakenReplica(of, skipHeadMAC),
 		},
 		{
-			Name: of.Name + "-blind-chain", Of: of, Wrong: "a Chain replica extends any history of the right length without checking its contents", Breaks: "agreement", Source: zoo.Own,
+			Name: of.Name + "-blind-chain", Of: of,
+			Wrong:  "a Chain replica extends any history of the right length without checking its contents",
+			Breaks: "agreement", Source: zoo.Own,
 			NewReplica: abstract.MistakenReplica(of, skipHistoryCheck),
 		},
 	}

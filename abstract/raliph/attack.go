@@ -15,7 +15,10 @@ import (
 // out.
 func slowHeadAttack(table func() *protocols.MessageTable) protocols.Attack {
 	return adversary.Own("slow-head", "in Chain, forwards requests late but before clients time out, and is otherwise correct",
-		[]protocols.Option{{Name: "by", Kind: protocols.OptionDuration, Default: int64(200 * time.Millisecond), Min: 1, Max: int64(time.Hour), Doc: "how late"}},
+		[]protocols.Option{{
+			Name: "by", Kind: protocols.OptionDuration, Default: int64(200 * time.Millisecond),
+			Min: 1, Max: int64(time.Hour), Doc: "how late",
+		}},
 		table, func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
 			return &chainDelayer{delay: o.Duration("by")}
 		})

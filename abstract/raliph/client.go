@@ -57,7 +57,8 @@ func (c *caller) skipChain(m *abstract.Req) bool {
 func (c *caller) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) abstract.Outcome {
 	o := c.Caller.Receive(e, m, v)
 	if o.Committed {
-		if c.unreportedLatency += c.client.Env().Now().Sub(c.sentAt); c.feedbackDue() {
+		c.unreportedLatency += c.client.Env().Now().Sub(c.sentAt)
+		if c.feedbackDue() {
 			c.broadcast(&Feedback{
 				Instance: c.instance, Timestamp: c.timestamp, Answered: true, Waited: uint64(c.unreportedLatency),
 			})

@@ -19,13 +19,40 @@ const lowLoadPeriod = 2 * time.Second
 // options returns the options that R-Aliph adds to Aliph's.
 func options() []protocols.Option {
 	return []protocols.Option{
-		{Name: "quota", Kind: protocols.OptionInt, Default: 200_000, Min: 1, Max: 1 << 30, Doc: "requests that Aardvark commits before Quorum and Chain are tried again, rounded up to equal parts of at most 2,048"},
-		{Name: "required", Kind: protocols.OptionInt, Default: 900, Min: 0, Max: 1000, Doc: "throughput that Quorum and Chain must reach, in thousandths of Aardvark's; 0 disables the check"},
-		{Name: "expected", Kind: protocols.OptionInt, Default: 0, Min: 0, Max: 1 << 30, Doc: "assumed throughput of Aardvark in requests per second until a replica has measured it; with 0, the first Chain that outlasts the grace period aborts for a short trial of Aardvark"},
-		{Name: "grace", Kind: protocols.OptionDuration, Default: int64(5 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 16, Doc: "grace period before an instance's throughput is checked; also the period over which clients are compared"},
-		{Name: "checkpoint_timeout", Kind: protocols.OptionDuration, Default: int64(10 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 32, Doc: "how long a checkpoint may take to become stable while requests flow"},
-		{Name: "starvation", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 4, ClientHops: 2, Doc: "how long a request may wait while other clients are served before it counts as starved"},
-		{Name: "band", Kind: protocols.OptionInt, Default: 500, Min: 0, Max: 1 << 20, Doc: "maximum deviation of a busy client's reply count from the mean, in thousandths; 0 disables the check"},
+		{
+			Name: "quota", Kind: protocols.OptionInt, Default: 200_000, Min: 1, Max: 1 << 30,
+			Doc: "requests that Aardvark commits before Quorum and Chain are tried again, " +
+				"rounded up to equal parts of at most 2,048",
+		},
+		{
+			Name: "required", Kind: protocols.OptionInt, Default: 900, Min: 0, Max: 1000,
+			Doc: "throughput that Quorum and Chain must reach, in thousandths of Aardvark's; 0 disables the check",
+		},
+		{
+			Name: "expected", Kind: protocols.OptionInt, Default: 0, Min: 0, Max: 1 << 30,
+			Doc: "assumed throughput of Aardvark in requests per second until a replica has measured it; " +
+				"with 0, the first Chain that outlasts the grace period aborts for a short trial of Aardvark",
+		},
+		{
+			Name: "grace", Kind: protocols.OptionDuration, Default: int64(5 * time.Second),
+			Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 16,
+			Doc: "grace period before an instance's throughput is checked; " +
+				"also the period over which clients are compared",
+		},
+		{
+			Name: "checkpoint_timeout", Kind: protocols.OptionDuration, Default: int64(10 * time.Second),
+			Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 32,
+			Doc: "how long a checkpoint may take to become stable while requests flow",
+		},
+		{
+			Name: "starvation", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond),
+			Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 4, ClientHops: 2,
+			Doc: "how long a request may wait while other clients are served before it counts as starved",
+		},
+		{
+			Name: "band", Kind: protocols.OptionInt, Default: 500, Min: 0, Max: 1 << 20,
+			Doc: "maximum deviation of a busy client's reply count from the mean, in thousandths; 0 disables the check",
+		},
 	}
 }
 

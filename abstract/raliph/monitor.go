@@ -19,7 +19,8 @@ type limits struct {
 
 func limitsOf(o protocols.Options) limits {
 	return limits{
-		requiredRatePerMille: uint64(o.Int("required")), fairnessBand: uint64(o.Int("band")), expectedRate: 1000 * uint64(o.Int("expected")), checkpointInterval: uint64(o.Int("checkpoint")),
+		requiredRatePerMille: uint64(o.Int("required")), fairnessBand: uint64(o.Int("band")),
+		expectedRate: 1000 * uint64(o.Int("expected")), checkpointInterval: uint64(o.Int("checkpoint")),
 		gracePeriod: o.Duration("grace"), checkpointTimeout: o.Duration("checkpoint_timeout"),
 		starvationTimeout: o.Duration("starvation"),
 	}
@@ -88,7 +89,8 @@ func newMonitor(l limits, instance uint64, now protocols.Time, requiredRate uint
 
 // recordRequest records that a client is waiting for a reply.
 func (w *monitor) recordRequest(k protocols.RequestKey, now protocols.Time) {
-	if w.lastFeedbackAt = now; len(w.outstanding) < maxTrackedClients {
+	w.lastFeedbackAt = now
+	if len(w.outstanding) < maxTrackedClients {
 		w.outstanding = append(w.outstanding, reportedRequest{k, now})
 	}
 	w.pruneExecuted()
@@ -126,7 +128,8 @@ func (w *monitor) recordReplies(k protocols.RequestKey, waited time.Duration, no
 // and stable is the position of its last stable checkpoint.
 func (w *monitor) abortReason(now protocols.Time, length, stable uint64) string {
 	checkpoint := stable != w.stablePosition
-	if w.stablePosition = stable; checkpoint || length < stable+w.checkpointInterval {
+	w.stablePosition = stable
+	if checkpoint || length < stable+w.checkpointInterval {
 		w.checkpointDueSince = now
 	}
 	switch {

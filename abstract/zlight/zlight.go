@@ -34,7 +34,11 @@ func Kind() abstract.Kind {
 		Queues: true, Responds: true, Delays: func(int, int) int { return 3 }, Messages: messages(),
 		SharesBatches: true,
 		Options: []protocols.Option{
-			{Name: "zlight_batch", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: 4096, Tune: []int64{4, 16, 64, 128, 400, 1024}, Doc: "maximum requests per ORDER; 1 disables batching"},
+			{
+				Name: "zlight_batch", Kind: protocols.OptionInt, Default: 64,
+				Min: 1, Max: 4096, Tune: []int64{4, 16, 64, 128, 400, 1024},
+				Doc: "maximum requests per ORDER; 1 disables batching",
+			},
 		},
 		NewInstance: func(x *abstract.Replica) abstract.Instance {
 			return &instance{replica: x, batch: abstract.NewBatch(x, x.Config().Options.Int("zlight_batch"))}

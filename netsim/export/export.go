@@ -200,7 +200,8 @@ func Create(path string, o Options) (*File, error) {
 	case strings.HasSuffix(path, ".html"):
 		newFormat = Page
 	default:
-		return nil, fmt.Errorf("trace %s: the name must end in .html, .jsonl, .json (Perfetto) or .shiviz; append .zst to any of the last three to compress", path)
+		return nil, fmt.Errorf("trace %s: the name must end in .html, .jsonl, .json (Perfetto) or .shiviz; "+
+			"append .zst to any of the last three to compress", path)
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {

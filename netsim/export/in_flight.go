@@ -48,7 +48,8 @@ func (f *inFlightTable[T]) take(id uint64) (v T, ok bool) {
 	if m == nil {
 		return v, false
 	}
-	if m.remainingCopies--; m.remainingCopies <= 0 {
+	m.remainingCopies--
+	if m.remainingCopies <= 0 {
 		delete(f.messages, id)
 	}
 	return m.value, true

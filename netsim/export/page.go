@@ -50,7 +50,8 @@ type page struct {
 
 func (p *page) begin(o *cappedWriter) {
 	if p.opensPage {
-		o.buf = append(o.buf, "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n<title>trace: "...)
+		o.buf = append(o.buf, "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n"+
+			"<meta name=\"viewport\" content=\"width=device-width\">\n<title>trace: "...)
 		o.buf = append(o.buf, html.EscapeString(p.title)...)
 		o.buf = append(o.buf, "</title>\n<style>\n"...)
 		o.buf = append(o.buf, viewCSS...)

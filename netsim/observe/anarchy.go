@@ -213,7 +213,8 @@ func (a *Anarchy) System(ev *protocols.SystemEvent) {
 		if a.nonCrashFaultyMask>>x&1 != 0 || a.nonCrashFaultyMask>>y&1 != 0 {
 			return // links of non-crash-faulty replicas are irrelevant
 		}
-		switch c := a.link(x, y); ev.Kind {
+		c := a.link(x, y)
+		switch ev.Kind {
 		case protocols.SystemSend:
 			if a.crashedMask>>y&1 != 0 {
 				return
@@ -270,7 +271,8 @@ func (a *Anarchy) updateLinkTimeliness(now protocols.Time, x, y uint8) {
 		case f.status == timelinessUnknown:
 			return
 		case f.status == overdue:
-			if c.lastOverdueSentAt = max(c.lastOverdueSentAt, f.sentAt); !c.untimely {
+			c.lastOverdueSentAt = max(c.lastOverdueSentAt, f.sentAt)
+			if !c.untimely {
 				c.untimely = true
 				a.recordChange(f.sentAt, linkFails, x, y)
 			}

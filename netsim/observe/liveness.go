@@ -107,7 +107,8 @@ func (l *livenessChecker) finish(at protocols.Time) {
 			if w.at >= l.cfg.Deadline {
 				continue
 			}
-			if count++; count <= 4 {
+			count++
+			if count <= 4 {
 				late = append(late, fmt.Sprintf("%s/%d of %s", id.Name(), w.timestamp, time.Duration(w.at)))
 			}
 			if first == protocols.Nobody {

@@ -74,14 +74,16 @@ func (p *proofChecker) Sent(
 		needs = mt.Evidence.Needs(p.cfg, p.hasher, m)
 	}
 	s := statement{path, mt.Tag, mt.Evidence.States(p.hasher, m)}
-	if p.pathsWithEvidence[path] = true; p.requiredProofs[s] == nil {
+	p.pathsWithEvidence[path] = true
+	if p.requiredProofs[s] == nil {
 		p.requiredProofs[s] = make(map[protocols.NodeID][][]protocols.Proof)
 	}
 	if slices.ContainsFunc(p.requiredProofs[s][node],
 		func(old []protocols.Proof) bool { return slices.Equal(old, needs) }) {
 		return
 	}
-	if p.requiredProofs[s][node] = append(p.requiredProofs[s][node], needs); p.correct(node) {
+	p.requiredProofs[s][node] = append(p.requiredProofs[s][node], needs)
+	if p.correct(node) {
 		p.highestRound.View, p.highestRound.Seq = max(p.highestRound.View, s.View), max(p.highestRound.Seq, s.Seq)
 		p.report(at, node, p.missingProof(protocols.Nobody, path, needs, true), func() string {
 			return "sends " + p.describe(s)

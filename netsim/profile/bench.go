@@ -189,7 +189,10 @@ func (b *bench) tasks() []task {
 	add("timer", measureTimers)
 	ts = append(ts,
 		task{name: "fsync/1", useMedian: true, run: func(n int) (time.Duration, error) { return b.measureSyncs(n, 1) }},
-		task{name: fmt.Sprintf("fsync/%d", recordsPerLargeSync), useMedian: true, run: func(n int) (time.Duration, error) { return b.measureSyncs(n, recordsPerLargeSync) }})
+		task{
+			name: fmt.Sprintf("fsync/%d", recordsPerLargeSync), useMedian: true,
+			run: func(n int) (time.Duration, error) { return b.measureSyncs(n, recordsPerLargeSync) },
+		})
 	return ts
 }
 
@@ -355,7 +358,11 @@ func (l *loopback) startTLS() error {
 	if err != nil {
 		return err
 	}
-	server := &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}, DynamicRecordSizingDisabled: true}
+	server := &tls.Config{
+		MinVersion:                  tls.VersionTLS13,
+		Certificates:                []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}},
+		DynamicRecordSizingDisabled: true,
+	}
 	// Both ends are in this process, so the certificate needs no verification.
 	client := &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, DynamicRecordSizingDisabled: true}
 	far, near := tls.Server(l.server, server), tls.Client(l.client, client)

@@ -41,7 +41,8 @@ func Load(nameOrFile string) (*Profile, error) {
 	if filepath.Ext(nameOrFile) == "" && !strings.ContainsAny(nameOrFile, `/\`) {
 		data, err := embeddedFiles.ReadFile(path.Join("data", nameOrFile+".yaml"))
 		if err != nil {
-			return nil, fmt.Errorf("unknown profile %q%s (a file needs an extension or a directory in its name)", nameOrFile, protocols.Suggest(nameOrFile, Names()))
+			return nil, fmt.Errorf("unknown profile %q%s (a file needs an extension or a directory in its name)",
+				nameOrFile, protocols.Suggest(nameOrFile, Names()))
 		}
 		return Parse(nameOrFile+".yaml", data)
 	}
@@ -111,7 +112,8 @@ const (
 func Parse(file string, data []byte) (*Profile, error) {
 	d := strict.NewReader(file, data)
 	p := &Profile{ScalePermille: 1000}
-	top := d.Root().Map("schema", "name", "doc", "origin", "host", "scale_permille", "io", "tls", "wake", "step", "disk", "wifi", "ops", "ed25519", "ledger", "assumed", "sources", "measured", "price")
+	top := d.Root().Map("schema", "name", "doc", "origin", "host", "scale_permille", "io", "tls", "wake", "step",
+		"disk", "wifi", "ops", "ed25519", "ledger", "assumed", "sources", "measured", "price")
 	top.Need("schema").Int(1, 1)
 	p.Name = top.Need("name").Name()
 	if v := top.Get("doc"); v.Present() {
@@ -295,7 +297,8 @@ func (p *Profile) Encode() []byte {
 	fmt.Fprintf(&b, "scale_permille: %d\nio: # [per flush, per message, per byte], picoseconds\n  tcp: {send: [%d, %d, %d], recv: [%d, %d, %d]}\n",
 		p.ScalePermille, p.Send.Flush, p.Send.Message, p.Send.Byte, p.Recv.Flush, p.Recv.Message, p.Recv.Byte)
 	if u := p.UDP; u != nil {
-		fmt.Fprintf(&b, "  udp: {send: [%d, %d, %d], recv: [%d, %d, %d]}\n", u.Send.Flush, u.Send.Message, u.Send.Byte, u.Recv.Flush, u.Recv.Message, u.Recv.Byte)
+		fmt.Fprintf(&b, "  udp: {send: [%d, %d, %d], recv: [%d, %d, %d]}\n",
+			u.Send.Flush, u.Send.Message, u.Send.Byte, u.Recv.Flush, u.Recv.Message, u.Recv.Byte)
 	}
 	if p.TLSPerByte > 0 {
 		fmt.Fprintf(&b, "tls: {per_byte: %d}\n", p.TLSPerByte)

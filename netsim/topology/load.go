@@ -45,7 +45,8 @@ func Load(nameOrFile string) (*Topology, error) {
 		filepath.Ext(nameOrFile) == "" && !strings.ContainsAny(nameOrFile, `/\`) {
 		data, err := embeddedFiles.ReadFile(path.Join("data", nameOrFile+".yaml"))
 		if err != nil {
-			return nil, fmt.Errorf("unknown topology %q%s (a file needs an extension or a directory in its name)", nameOrFile, protocols.Suggest(nameOrFile, Names()))
+			return nil, fmt.Errorf("unknown topology %q%s (a file needs an extension or a directory in its name)",
+				nameOrFile, protocols.Suggest(nameOrFile, Names()))
 		}
 		return parseEmbedded(nameOrFile, data)
 	}
@@ -403,7 +404,8 @@ func (p *parser) parsePath(v strict.Cursor, m strict.Fields) (path Path) {
 	if sigma > 0 {
 		jitter, below := normalJitter(int64(sigma))
 		if path.Floor = int64(median) - below; path.Floor < int64(minDelay) {
-			q.Get("sigma").Failf("is %s; the minimum delay would be %s with a median of %s: it must stay above %s", sigma, time.Duration(path.Floor), median, minDelay)
+			q.Get("sigma").Failf("is %s; the minimum delay would be %s with a median of %s: it must stay above %s",
+				sigma, time.Duration(path.Floor), median, minDelay)
 		}
 		path.Jitter = jitter
 		return path

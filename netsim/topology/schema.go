@@ -99,7 +99,10 @@ func JSONSchema() map[string]any {
 			"buffer":  integer(minBuffer, maxQueueBytes, "queue size for received TCP packets; queue if left out"),
 		}, "up", "down")},
 		"channels": object{"type": "object", "description": "shared channels by name, each with up to 2007 hosts", "additionalProperties": closedObject(object{
-			"rate":       object{"type": "string", "pattern": `^[0-9]+(\.[0-9]+)?[kMG]?bit/s$`, "description": "physical bit rate of the channel, 100kbit/s to 100Gbit/s"},
+			"rate": object{
+				"type": "string", "pattern": `^[0-9]+(\.[0-9]+)?[kMG]?bit/s$`,
+				"description": "physical bit rate of the channel, 100kbit/s to 100Gbit/s",
+			},
 			"preamble":   duration("fixed time before each transmission, at most 1ms; 36us if left out"),
 			"neighbours": text("share of the airtime that other networks take, at most 95%; 0% if left out"),
 			"queue": integer(minBuffer, maxQueueBytes,
@@ -111,7 +114,11 @@ func JSONSchema() map[string]any {
 			"framing": framing,
 			"burst":   burst,
 		}, "rate")},
-		"jitter": object{"enum": []string{"correlated", "independent"}, "description": "correlated (if left out): a path's delay varies over time; independent: each message draws its own delay, which reorders more but grows with the message rate"},
+		"jitter": object{
+			"enum": []string{"correlated", "independent"},
+			"description": "correlated (if left out): a path's delay varies over time; independent: " +
+				"each message draws its own delay, which reorders more but grows with the message rate",
+		},
 		"places": list(closedObject(object{
 			"uplink":  text("kind of the uplink that its hosts share for traffic to other places; none if left out"),
 			"channel": text("shared channel that its hosts use in addition to their links; none if left out"),
@@ -122,10 +129,11 @@ func JSONSchema() map[string]any {
 			"host": text("address of the real machine at this place, for the commands that edgebft choose prints"),
 			"name": name("name of the place"), "link": text("kind of access link"), "profile": name("CPU profile of its hosts; see edgebft list profiles"),
 		}, "name", "link"), 1, maxPlaces, "locations of hosts"),
-		"within":   path(nil),
-		"default":  path(nil),
-		"paths":    list(ends(nil), 0, maxPlaces*maxPlaces, "paths between places"),
-		"changes":  list(ends(object{"at": duration("time of the change, relative to the start of the run")}), 1, maxChanges, "paths that change during a run; in the simulator only"),
+		"within":  path(nil),
+		"default": path(nil),
+		"paths":   list(ends(nil), 0, maxPlaces*maxPlaces, "paths between places"),
+		"changes": list(ends(object{"at": duration("time of the change, relative to the start of the run")}),
+			1, maxChanges, "paths that change during a run; in the simulator only"),
 		"replicas": places("places of replicas, assigned round-robin: replica i gets entry i modulo the number of entries"),
 		"clients":  places("places of client hosts, assigned round-robin"),
 		"gateways": places("places of dedicated gateway machines, assigned round-robin; those of the replicas if left out"),

@@ -38,7 +38,8 @@ func EmbedTraces(file string, data []byte) ([]byte, error) {
 		changed = true
 		return steps, nil
 	}
-	if p.parseTopology(); p.reader.Err() != nil || !changed {
+	p.parseTopology()
+	if p.reader.Err() != nil || !changed {
 		return data, p.reader.Err()
 	}
 	if data, err = yaml.Marshal(doc.Root); len(data) > strict.MaxFile {

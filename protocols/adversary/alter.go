@@ -13,7 +13,10 @@ import (
 
 func alterOptions() []protocols.Option {
 	return []protocols.Option{
-		{Name: "plan", Kind: protocols.OptionInt, Default: 1, Min: 0, Max: math.MaxInt32, Doc: "seed that selects the message types, fields, values and victims"},
+		{
+			Name: "plan", Kind: protocols.OptionInt, Default: 1, Min: 0, Max: math.MaxInt32,
+			Doc: "seed that selects the message types, fields, values and victims",
+		},
 		{Name: "altered", Kind: protocols.OptionInt, Default: 500, Min: 0, Max: 1000, Doc: "message types that are altered, per 1,000"},
 		{Name: "withheld", Kind: protocols.OptionInt, Default: 100, Min: 0, Max: 1000, Doc: "message types that are withheld, per 1,000"},
 		classOption(0),

@@ -29,7 +29,10 @@ type Behaviour interface {
 
 // Own builds a protocol-specific attack from a [Behaviour]. Whenever the node starts, the attack calls the callback
 // "begin" to create a Behaviour for each lane. Own adds the options "after" and "until" to the given options.
-func Own(name, doc string, options []protocols.Option, table func() *protocols.MessageTable, begin func(c *protocols.Config, o protocols.Options) Behaviour) protocols.Attack {
+func Own(
+	name, doc string, options []protocols.Option, table func() *protocols.MessageTable,
+	begin func(c *protocols.Config, o protocols.Options) Behaviour,
+) protocols.Attack {
 	return protocols.Attack{
 		Name: name, Doc: doc, Options: append(options, windowOptions()...),
 		New: func(c *protocols.Config, o protocols.Options, peers protocols.Group) protocols.Adversary {

@@ -29,7 +29,11 @@ type heldMessage struct {
 
 func delayOptions() []protocols.Option {
 	return append([]protocols.Option{
-		{Name: "by", Kind: protocols.OptionDuration, Default: int64(400 * time.Millisecond), Min: 1, Max: maxDurationOption, Doc: "how long messages are delayed"},
+		{
+			Name: "by", Kind: protocols.OptionDuration, Default: int64(400 * time.Millisecond),
+			Min: 1, Max: maxDurationOption,
+			Doc: "how long messages are delayed",
+		},
 		classOption(0),
 	}, victimOptions(protocols.MaxReplicas)...)
 }

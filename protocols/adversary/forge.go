@@ -44,7 +44,11 @@ const (
 func forgeOptions() []protocols.Option {
 	return []protocols.Option{
 		rateOption(500, "messages attacked per 1,000"),
-		{Name: "forgery", Kind: protocols.OptionChoice, Choices: slices.Concat([]string{"all"}, fieldForgeries, []string{forgeUsurp, forgeQuorum}), Doc: "kind of forgery"},
+		{
+			Name: "forgery", Kind: protocols.OptionChoice,
+			Choices: slices.Concat([]string{"all"}, fieldForgeries, []string{forgeUsurp, forgeQuorum}),
+			Doc:     "kind of forgery",
+		},
 		{Name: "limit", Kind: protocols.OptionInt, Default: 200, Min: 8, Max: 1 << 30, Doc: "maximum number of attacks on each message type"},
 	}
 }
@@ -124,7 +128,8 @@ func (f *forger) send(l *lane, e protocols.Env, to protocols.Group, m protocols.
 	victims, others := l.split(to, func(id protocols.NodeID) bool { return l.isOutsider(id) && l.chance(share) })
 	sendUnchanged(e, others, m)
 	f.ownNode.afterHandler(func() {
-		if sendUnchanged(e, victims, forged); l.chance(600) {
+		sendUnchanged(e, victims, forged)
+		if l.chance(600) {
 			// Also send the original, so that the victims do not depose the attacker, for example by a view change.
 			sendUnchanged(e, victims, m)
 		}
@@ -138,7 +143,8 @@ func (f *forger) inventQuorum(l *lane, e protocols.Env, mt *protocols.MessageTyp
 	f.inventionSendsLeft--
 	f.attackCounts[mt.Tag]++
 	some, _ := l.split(to, func(protocols.NodeID) bool { return l.chance(400) })
-	if sendUnchanged(e, some, m); mt.Once != nil && l.chance(300) {
+	sendUnchanged(e, some, m)
+	if mt.Once != nil && l.chance(300) {
 		f.injectFakeCopies(l, e.Path(), mt, m, l.self())
 	}
 	victims, _ := l.split(to, l.isOutsider)

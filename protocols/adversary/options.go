@@ -17,7 +17,10 @@ func windowOptions() []protocols.Option {
 
 func victimOptions(count int64) []protocols.Option {
 	return []protocols.Option{
-		{Name: "first", Kind: protocols.OptionInt, Default: -1, Min: -1, Max: protocols.MaxReplicas - 1, Doc: "first victim; -1 means the replica after the attacker"},
+		{
+			Name: "first", Kind: protocols.OptionInt, Default: -1, Min: -1, Max: protocols.MaxReplicas - 1,
+			Doc: "first victim; -1 means the replica after the attacker",
+		},
 		{Name: "count", Kind: protocols.OptionInt, Default: count, Min: 0, Max: protocols.MaxReplicas, Doc: "number of victims among the replicas"},
 		{Name: "clients", Kind: protocols.OptionBool, Doc: "whether clients are victims too"},
 	}

@@ -72,7 +72,8 @@ func (a *queryAttack) storeQueries(l *lane, path string, m protocols.WireMessage
 			a.kinds = append(a.kinds, queryKind{sourceTag: mt.Tag, index: i, recentQueries: messageRing{capacity: maxQueriesPerKind}})
 		}
 		k := &a.kinds[at]
-		if k.latest = (storedMessage{path, q.Message}); q.Outer {
+		k.latest = storedMessage{path, q.Message}
+		if q.Outer {
 			k.latest.path = protocols.OuterPath(path)
 		}
 		k.recentQueries.add(k.latest.path, q.Message)

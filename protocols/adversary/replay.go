@@ -113,7 +113,11 @@ type floodAttack struct {
 
 func floodOptions() []protocols.Option {
 	return []protocols.Option{
-		{Name: "every", Kind: protocols.OptionDuration, Default: int64(10 * time.Millisecond), Min: int64(time.Microsecond), Max: maxDurationOption, Doc: "time between bursts"},
+		{
+			Name: "every", Kind: protocols.OptionDuration, Default: int64(10 * time.Millisecond),
+			Min: int64(time.Microsecond), Max: maxDurationOption,
+			Doc: "time between bursts",
+		},
 		{Name: "burst", Kind: protocols.OptionInt, Default: 5, Min: 1, Max: 10000, Doc: "messages per replica in a burst"},
 		{Name: "limit", Kind: protocols.OptionInt, Default: 20000, Min: 1, Max: 1 << 40, Doc: "total messages per replica"},
 	}

@@ -20,7 +20,11 @@ type twins struct {
 
 func twinsOptions() []protocols.Option {
 	return []protocols.Option{
-		{Name: "period", Kind: protocols.OptionDuration, Default: int64(200 * time.Millisecond), Min: int64(time.Microsecond), Max: maxDurationOption, Doc: "time between redraws of the subsets"},
+		{
+			Name: "period", Kind: protocols.OptionDuration, Default: int64(200 * time.Millisecond),
+			Min: int64(time.Microsecond), Max: maxDurationOption,
+			Doc: "time between redraws of the subsets",
+		},
 	}
 }
 

@@ -95,7 +95,11 @@ func (g Algorithms) Process(cluster uint64, seed [32]byte, dir Directory) (func(
 	if err != nil {
 		return nil, err
 	}
-	src := &directorySource{cluster: cluster, signKey: signingKey(seed), agreeKey: a, agreePublicKey: [32]byte(a.PublicKey().Bytes()), dir: dir, sharedSecrets: make(map[[32]byte][32]byte)}
+	src := &directorySource{
+		cluster: cluster, signKey: signingKey(seed),
+		agreeKey: a, agreePublicKey: [32]byte(a.PublicKey().Bytes()),
+		dir: dir, sharedSecrets: make(map[[32]byte][32]byte),
+	}
 	r := newKeyring(cluster, src, RealApp(), g.MAC)
 	r.usesBatchRule.Store(g.Signatures == Batch)
 	return func(self protocols.NodeID) Keys { return &realKeys{r, self} }, nil
@@ -274,7 +278,8 @@ func (k *keyring) peer(id protocols.NodeID) *peerKeys {
 	before := k.invalidationCount.Load()
 	p := k.loadPeer(id)
 	if p.mac != nil && (id.IsReplica() || slot.Load() == nil) {
-		if slot.Store(p); k.invalidationCount.Load() != before {
+		slot.Store(p)
+		if k.invalidationCount.Load() != before {
 			slot.Store(nil)
 		}
 	}
@@ -411,7 +416,10 @@ func (k *realKeys) checkPartSignature(s Scope, p *protocols.Part) bool {
 // verificationInput returns the public key, message and signature with which a part is verified. It writes the message
 // to buffer. If the signer is unknown, the result has no signature and therefore fails verification.
 func (k *realKeys) verificationInput(buffer []byte, s Scope, p *protocols.Part) edverify.Claim {
-	c := edverify.Claim{Key: p.Key, Message: k.appendSignedMessage(buffer, s, p.Signer, p.Digest), Signature: p.Proof, Cofactored: k.batchEnabled() && !p.Outside}
+	c := edverify.Claim{
+		Key: p.Key, Message: k.appendSignedMessage(buffer, s, p.Signer, p.Digest), Signature: p.Proof,
+		Cofactored: k.batchEnabled() && !p.Outside,
+	}
 	if !carriesOwnKey(p) && copy(c.Key[:], k.verificationKey(p.Signer)) != len(c.Key) {
 		c.Signature = nil
 	}

@@ -101,7 +101,8 @@ func (c *Client) startInner() {
 		return !t.ended
 	}
 	c.innerEnv = newRankEnv(epochEnv(c.env, c.record.Epoch), t)
-	if cfg := c.innerConfig(&c.cfg, c.record, c.env.Self()); c.newReader != nil {
+	cfg := c.innerConfig(&c.cfg, c.record, c.env.Self())
+	if c.newReader != nil {
 		c.inner = c.newReader(cfg, c.verifyCertificate)
 	} else {
 		c.inner = c.entry.NewClient(cfg)
@@ -157,7 +158,8 @@ func (c *Client) armStallTimer() {
 // onStallTimer loads the saved proofs of epoch changes (Options.Known) if the request with this timestamp is still
 // pending, because the client may have missed a reconfiguration.
 func (c *Client) onStallTimer(timestamp uint64) {
-	if c.stallTimerSet = false; len(c.pending) == 0 {
+	c.stallTimerSet = false
+	if len(c.pending) == 0 {
 		return
 	}
 	if timestamp == c.pending[0].timestamp {
@@ -170,7 +172,8 @@ func (c *Client) onStallTimer(timestamp uint64) {
 // epoch.
 func (c *Client) loadSavedLinks() {
 	before := c.record.Epoch
-	if c.learnLinks(c.env.Self(), c.savedLinks()); c.record.Epoch != before {
+	c.learnLinks(c.env.Self(), c.savedLinks())
+	if c.record.Epoch != before {
 		c.switchEpoch()
 	}
 }
@@ -210,7 +213,8 @@ func (c *Client) sendLinks(to protocols.NodeID, epoch uint64) {
 // onLinks handles LINKS.
 func (c *Client) onLinks(from protocols.NodeID, m *Links) {
 	before := c.record.Epoch
-	if c.learnLinks(from, m.Links); c.record.Epoch == before {
+	c.learnLinks(from, m.Links)
+	if c.record.Epoch == before {
 		return
 	}
 	c.announceMembers()

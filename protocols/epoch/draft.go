@@ -34,7 +34,9 @@ func (x *Replica) onDraft(from protocols.NodeID, m *Draft) {
 		return
 	}
 	if x.draft == nil || x.draft.recordDigest != sum {
-		if m.Record.checkProposal(x.record, x.recordDigest, x.entry.Replicas) != nil || m.Record.checkApprovals(sum, x.record, m.Approvals, auth) != nil || m.Record.rank(x.env.Self()) < 0 || !x.supportsSettings(&m.Record) {
+		if m.Record.checkProposal(x.record, x.recordDigest, x.entry.Replicas) != nil ||
+			m.Record.checkApprovals(sum, x.record, m.Approvals, auth) != nil ||
+			m.Record.rank(x.env.Self()) < 0 || !x.supportsSettings(&m.Record) {
 			return
 		}
 		x.draft = &draftState{record: &m.Record, recordDigest: sum, hailReceived: make([]bool, len(m.Record.Members))}
@@ -68,7 +70,8 @@ func (x *Replica) prepareState(next *Record) bool {
 // the snapshot that was prepared for the next epoch.
 func (x *Replica) expirePreparedState() {
 	if d, exec := x.draft, x.Executor(); d != nil && exec != nil && x.epochEnd == nil {
-		if d.idleTicks++; d.idleTicks == draftTimeoutTicks {
+		d.idleTicks++
+		if d.idleTicks == draftTimeoutTicks {
 			exec.CancelEnd()
 			d.statePrepared = false
 		}

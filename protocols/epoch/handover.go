@@ -19,7 +19,8 @@ func (x *Replica) handOver() {
 	m.Signature = auth.Sign(TagHandover, m.digest(auth))
 	// Count this node's own vote only if it verifies. Verification fails if the node already signs with the key that it
 	// will have in the next epoch.
-	if x.ownHandover = m; x.verifyHandover(x.rank(), m) {
+	x.ownHandover = m
+	if x.verifyHandover(x.rank(), m) {
 		x.handoverVotes[x.rank()] = m
 	}
 	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Index: m.Applied, Note: NoteEnded})

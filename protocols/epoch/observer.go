@@ -109,7 +109,8 @@ func (o *observer) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 	}
 	own := *ev
 	own.Path, own.Peer = innerPath(n, ev.Path), rankOf(w.group, ev.Peer)
-	if w.emitted[node] = true; o.justRestarted[node] || w.restarted[node] {
+	w.emitted[node] = true
+	if o.justRestarted[node] || w.restarted[node] {
 		delete(o.justRestarted, node)
 		delete(w.restarted, node)
 		for _, a := range w.observers {

@@ -53,7 +53,10 @@ func (p *Plan) Draft(old *Record, h protocols.Hasher, least func(f int) int) (*R
 // Apply returns the record that results from applying the plan to the old record. The second argument is the digest of
 // the old record.
 func (p *Plan) Apply(old *Record, former protocols.Digest) (*Record, error) {
-	r := &Record{Epoch: old.Epoch + 1, Former: former, F: old.F, Model: old.Model, Version: max(old.Version, p.Version), Next: old.Next, Need: old.Need, Administrators: old.Administrators}
+	r := &Record{
+		Epoch: old.Epoch + 1, Former: former, F: old.F, Model: old.Model, Version: max(old.Version, p.Version),
+		Next: old.Next, Need: old.Need, Administrators: old.Administrators,
+	}
 	if len(p.Administrators) > 0 {
 		r.Administrators, r.Need = p.Administrators, uint32(max(p.Need, 0))
 	}
@@ -201,7 +204,8 @@ func (o *Operator) propose() {
 	if err == nil {
 		err = o.checkBlockLength(o.cfg.Options, o.record, r)
 	}
-	if o.rekeyedOrMovedMembers = nil; err == nil && !plan.Force {
+	o.rekeyedOrMovedMembers = nil
+	if err == nil && !plan.Force {
 		o.rekeyedOrMovedMembers, err = r.rekeyedOrMovedMembers(o.record, o.liveQuorum(r))
 	}
 	if err != nil {
@@ -223,15 +227,20 @@ func (o *Operator) sendDraft() {
 // onReady handles READY.
 func (o *Operator) onReady(_ protocols.NodeID, m protocols.Message) {
 	v, ok := m.(*Ready)
-	if !ok || !o.planInProgress || o.changeSubmitted || v.Record != o.draftDigest || slices.ContainsFunc(o.readyVotes, func(r Ready) bool { return r.Member == v.Member }) {
+	if !ok || !o.planInProgress || o.changeSubmitted || v.Record != o.draftDigest ||
+		slices.ContainsFunc(o.readyVotes, func(r Ready) bool { return r.Member == v.Member }) {
 		return
 	}
 	auth := o.ownEnv.Auth()
-	if who := o.draft.Record.signer(o.record, v.Member); o.draft.Record.Member(v.Member) == nil || !auth.VerifyPart(memberSignaturePart(who, TagReady, v.digest(auth), v.Signature), 0, 0) {
+	who := o.draft.Record.signer(o.record, v.Member)
+	if o.draft.Record.Member(v.Member) == nil ||
+		!auth.VerifyPart(memberSignaturePart(who, TagReady, v.digest(auth), v.Signature), 0, 0) {
 		return
 	}
 	if to := o.draft.Record.Version; v.Newest < to && to > o.record.Version {
-		o.finish(refusalReply(fmt.Errorf("member %d runs a release that supports cluster versions up to %d, not %d; upgrade that member first", v.Member, v.Newest, to)))
+		o.finish(refusalReply(fmt.Errorf(
+			"member %d runs a release that supports cluster versions up to %d, not %d; upgrade that member first",
+			v.Member, v.Newest, to)))
 		return
 	}
 	o.readyVotes = append(o.readyVotes, *v)
@@ -256,7 +265,8 @@ func (o *Operator) maybeSubmitChange() {
 		first := slices.IndexFunc(r.Members, func(m Member) bool {
 			return slices.ContainsFunc(o.readyVotes, func(v Ready) bool { return v.Member == m.ID })
 		})
-		if asked := o.proposedAt; first > 0 {
+		if first > 0 {
+			asked := o.proposedAt
 			o.chosenLeader = r.Members[first].ID
 			o.propose()
 			o.proposedAt = asked // keep the original deadline for the members that are not ready

@@ -56,7 +56,9 @@ func (r *Record) rekeyedOrMovedMembers(old *Record, quorum int) (protocols.Group
 	}
 	spare := len(r.Members) - quorum
 	if limit := max(spare, 1); len(altered) > limit {
-		return nil, fmt.Errorf("the change alters the keys or addresses of %d members; at most %d may change at once, or a mistake would cost the quorum; split the change", len(altered), limit)
+		return nil, fmt.Errorf("the change alters the keys or addresses of %d members; "+
+			"at most %d may change at once, or a mistake would cost the quorum; split the change",
+			len(altered), limit)
 	}
 	return altered[:min(len(altered), spare)], nil
 }

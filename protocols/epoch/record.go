@@ -125,7 +125,9 @@ func (r *Record) checkSuccessorOf(old *Record, former protocols.Digest, minSize 
 	n := len(r.Members)
 	switch {
 	case r.Former != former:
-		return fmt.Errorf("it changes another record than that of epoch %d: somebody else has changed the members since; look at them, and try again", old.Epoch)
+		return fmt.Errorf("it changes another record than that of epoch %d: "+
+			"somebody else has changed the members since; look at them, and try again",
+			old.Epoch)
 	case r.Epoch != old.Epoch+1:
 		return fmt.Errorf("it begins epoch %d after epoch %d", r.Epoch, old.Epoch)
 	case r.F > protocols.MaxReplicas || n < minSize(int(r.F)):
@@ -163,7 +165,8 @@ func (r *Record) checkSuccessorOf(old *Record, former protocols.Digest, minSize 
 		case before == nil && m.ID < old.Next:
 			return fmt.Errorf("member %d has left; a new member gets a new number, from %d on", m.ID, old.Next)
 		}
-		if next = max(next, m.ID+1); before == nil {
+		next = max(next, m.ID+1)
+		if before == nil {
 			fresh++
 		}
 	}
@@ -248,7 +251,8 @@ func (r *Record) checkReady(sum protocols.Digest, old *Record, list []Ready, aut
 	for i := range list {
 		v := &list[i]
 		at := r.rank(v.Member)
-		if at < 0 || good[at] || v.Record != sum || !auth.VerifyPart(memberSignaturePart(r.signer(old, v.Member), TagReady, v.digest(auth), v.Signature), 0, 0) {
+		if at < 0 || good[at] || v.Record != sum ||
+			!auth.VerifyPart(memberSignaturePart(r.signer(old, v.Member), TagReady, v.digest(auth), v.Signature), 0, 0) {
 			return fmt.Errorf("the word of member %d that it is ready is not good", v.Member)
 		}
 		good[at] = true

@@ -191,7 +191,12 @@ func (x *Replica) newInnerEnv() *rankEnv {
 // restart.
 func (x *Replica) startInner(at *rankEnv, boot protocols.Boot, blank bool, end *smr.End) {
 	if x.record.Version > x.newestVersion() {
-		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: fmt.Sprintf("the cluster speaks version %d since epoch %d, and this program speaks version %d at most: install the release that the others run", x.record.Version, x.record.Epoch, x.newestVersion())})
+		x.env.Emit(protocols.Event{
+			Kind: protocols.EventUnfit, Seq: x.record.Epoch,
+			Note: fmt.Sprintf("the cluster speaks version %d since epoch %d, "+
+				"and this program speaks version %d at most: install the release that the others run",
+				x.record.Version, x.record.Epoch, x.newestVersion()),
+		})
 		x.notifySideLanes(nil, boot)
 		return
 	}
@@ -204,7 +209,12 @@ func (x *Replica) startInner(at *rankEnv, boot protocols.Boot, blank bool, end *
 	}
 	nodes := x.entry.NewReplica(x.innerConfig(&x.cfg, x.record, protocols.NodeID(x.rank())))
 	if len(nodes) > x.numLanes {
-		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: fmt.Sprintf("a replica has %d lanes since epoch %d, and this node has %d: start it with the options of the other members", len(nodes), x.record.Epoch, x.numLanes)})
+		x.env.Emit(protocols.Event{
+			Kind: protocols.EventUnfit, Seq: x.record.Epoch,
+			Note: fmt.Sprintf("a replica has %d lanes since epoch %d, and this node has %d: "+
+				"start it with the options of the other members",
+				len(nodes), x.record.Epoch, x.numLanes),
+		})
 		x.notifySideLanes(nil, boot)
 		return
 	}

@@ -23,7 +23,8 @@ func (x *Replica) onTick() {
 	x.replayTicksLeft = max(x.replayTicksLeft-1, 0)
 	x.expirePreparedState()
 	// Periodically reload the saved epoch changes. Polling alone fails if all members known to this node have left.
-	if x.tickCount++; x.tickCount%ticksPerLinkReload == 0 {
+	x.tickCount++
+	if x.tickCount%ticksPerLinkReload == 0 {
 		x.loadSavedLinks()
 	}
 	if x.ownHandover != nil {

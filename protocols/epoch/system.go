@@ -90,7 +90,10 @@ func Of(e *protocols.Entry, founding *Record, opt Options) (*protocols.Entry, er
 	}
 	x := &system{entry: e, foundingRecord: founding, rosters: new(rosters), linkCaches: new(linkCaches), opt: opt}
 	x.rosters.add(founding)
-	probe := protocols.Config{N: len(founding.Members), F: int(founding.F), Replicas: protocols.Replicas(len(founding.Members)), NewApplication: func() protocols.Application { return nil }}
+	probe := protocols.Config{
+		N: len(founding.Members), F: int(founding.F), Replicas: protocols.Replicas(len(founding.Members)),
+		NewApplication: func() protocols.Application { return nil },
+	}
 	probe.Options, _ = protocols.ResolveOptions(e.Options, nil) // defaults are valid
 	if err := x.checkRequiredMethods(&probe); err != nil {
 		return nil, fmt.Errorf("%s: reconfiguration is not implemented for this protocol: %w", e.Name, err)
@@ -211,7 +214,10 @@ func joiningPeers(r, old *Record) []protocols.Peer {
 // messageTypes returns this package's message types. The signatures in these messages are verified by the handlers
 // rather than by the host, because the applicable keys depend on the epoch's record.
 func messageTypes() []protocols.MessageType {
-	plain := func(tag protocols.Tag, name string, class protocols.Class, mk func() protocols.WireMessage, round func(m protocols.WireMessage) uint64) protocols.MessageType {
+	plain := func(
+		tag protocols.Tag, name string, class protocols.Class, mk func() protocols.WireMessage,
+		round func(m protocols.WireMessage) uint64,
+	) protocols.MessageType {
 		mt := protocols.MessageType{Tag: tag, Name: name, Class: class, Seal: protocols.SealMAC, New: mk}
 		if round != nil {
 			mt.Round = func(m protocols.WireMessage) protocols.Round { return protocols.Round{Seq: round(m)} }
@@ -221,7 +227,9 @@ func messageTypes() []protocols.MessageType {
 	record := func(tag protocols.Tag, name string, mk func() protocols.WireMessage) protocols.MessageType {
 		return protocols.MessageType{Tag: tag, Name: name, Class: protocols.ClassOrder, Record: true, New: mk}
 	}
-	handover := plain(TagHandover, "HANDOVER", protocols.ClassOrder, func() protocols.WireMessage { return new(Handover) }, func(m protocols.WireMessage) uint64 { return m.(*Handover).Epoch })
+	handover := plain(TagHandover, "HANDOVER", protocols.ClassOrder,
+		func() protocols.WireMessage { return new(Handover) },
+		func(m protocols.WireMessage) uint64 { return m.(*Handover).Epoch })
 	handover.Once = handover.Round
 	handover.Trace = func(m protocols.WireMessage, t protocols.TraceHash) {
 		h := m.(*Handover)
@@ -240,7 +248,8 @@ func messageTypes() []protocols.MessageType {
 		plain(TagHail, "HAIL", protocols.ClassOrder, func() protocols.WireMessage { return new(Hail) }, nil),
 		handover,
 		links,
-		plain(TagAsk, "ASK", protocols.ClassClient, func() protocols.WireMessage { return new(Ask) }, func(m protocols.WireMessage) uint64 { return m.(*Ask).Epoch }),
+		plain(TagAsk, "ASK", protocols.ClassClient, func() protocols.WireMessage { return new(Ask) },
+			func(m protocols.WireMessage) uint64 { return m.(*Ask).Epoch }),
 		record(TagChain, "epochs", func() protocols.WireMessage { return new(Chain) }),
 		record(TagOver, "epoch over", func() protocols.WireMessage { return new(Over) }),
 	}

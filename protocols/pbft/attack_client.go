@@ -11,8 +11,13 @@ import (
 
 // ClientAttacks returns the PBFT-specific attacks of a Byzantine client.
 func ClientAttacks() []protocols.Attack {
-	return []protocols.Attack{adversary.Own("private", "sends each replica different requests, whose authenticators verify at no other replica", []protocols.Option{
-		{Name: "period", Kind: protocols.OptionDuration, Default: int64(20 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "time between two requests to one replica"},
+	const doc = "sends each replica different requests, whose authenticators verify at no other replica"
+	return []protocols.Attack{adversary.Own("private", doc, []protocols.Option{
+		{
+			Name: "period", Kind: protocols.OptionDuration, Default: int64(20 * time.Millisecond),
+			Min: int64(time.Millisecond), Max: int64(time.Hour),
+			Doc: "time between two requests to one replica",
+		},
 	}, Messages, func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
 		return &selectiveMACClient{period: o.Duration("period")}
 	})}

@@ -21,11 +21,28 @@ func Attacks() []protocols.Attack {
 		name, doc string
 		tactics   tactics
 	}{
-		{"two-faced", "proposes two batches for one slot, and sends each group of replicas votes for the batch that it received", tactics{forgesProposals: true}},
+		{
+			"two-faced",
+			"proposes two batches for one slot, and sends each group of replicas votes for the batch that it received",
+			tactics{forgesProposals: true},
+		},
 		{"eager", "sends PREPARE and COMMIT for every batch that any replica proposes or votes for, in any view", tactics{forgesVotes: true}},
-		{"false-leave", "sends each group of replicas a different VIEW-CHANGE, with missing, outdated or forged entries in P and Q, and retracts its VIEW-CHANGE", tactics{forgesViewChanges: true}},
-		{"false-lead", "sends each group of replicas a different NEW-VIEW, based on the wrong VIEW-CHANGEs or on none", tactics{forgesViewChanges: true, forgesNewViews: true}},
-		{"traitor", "combines two-faced, eager, false-leave and false-lead, and sends false CHECKPOINT and STATUS messages", tactics{true, true, true, true, true}},
+		{
+			"false-leave",
+			"sends each group of replicas a different VIEW-CHANGE, with missing, " +
+				"outdated or forged entries in P and Q, and retracts its VIEW-CHANGE",
+			tactics{forgesViewChanges: true},
+		},
+		{
+			"false-lead",
+			"sends each group of replicas a different NEW-VIEW, based on the wrong VIEW-CHANGEs or on none",
+			tactics{forgesViewChanges: true, forgesNewViews: true},
+		},
+		{
+			"traitor",
+			"combines two-faced, eager, false-leave and false-lead, and sends false CHECKPOINT and STATUS messages",
+			tactics{true, true, true, true, true},
+		},
 	}
 	out := make([]protocols.Attack, len(list))
 	for i, a := range list {
@@ -252,7 +269,8 @@ func (t *attacker) sendPrePrepare(a *adversary.Actor, e protocols.Env, to protoc
 // forgePrePrepare returns a proposal of observed requests that conflicts with m, or nil if there are no requests.
 func (t *attacker) forgePrePrepare(a *adversary.Actor, e protocols.Env, m *PrePrepare) *PrePrepare {
 	batch := slices.Clone(m.Requests)
-	switch k := len(batch); a.Rand().IntN(3) {
+	k := len(batch)
+	switch a.Rand().IntN(3) {
 	case 0:
 		slices.Reverse(batch)
 	case 1:
@@ -482,7 +500,8 @@ func (t *attacker) forgeNewView(a *adversary.Actor, e protocols.Env, r *observed
 	nv.Chosen = slices.Clone(nv.Chosen)
 	for i := range nv.Chosen {
 		c := &nv.Chosen[i]
-		switch known := t.observedSlots[c.Seq]; a.Rand().IntN(3) {
+		known := t.observedSlots[c.Seq]
+		switch a.Rand().IntN(3) {
 		case 0:
 			c.Digest = protocols.Digest{}
 		case 1:

@@ -55,7 +55,8 @@ func (o *Orderer) Jump(seq uint64, d protocols.Digest) {
 	if seq < o.Least() {
 		return
 	}
-	if o.catchUp.awaitingState = false; seq == 0 {
+	o.catchUp.awaitingState = false
+	if seq == 0 {
 		// Slot 0 is the initial state, so the orderer's position and checkpoints need no update.
 		o.forceStatus()
 		o.deliver()

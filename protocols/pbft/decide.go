@@ -46,7 +46,8 @@ func decide(s []*ViewChange, quorum, weak, window int) (newViewContent, bool) {
 			end = len(d.chosenSlots)
 		}
 	}
-	if d.chosenSlots = d.chosenSlots[:end]; end == 0 {
+	d.chosenSlots = d.chosenSlots[:end]
+	if end == 0 {
 		d.chosenSlots = nil
 	}
 	return d, true
@@ -169,7 +170,8 @@ func (vc *ViewChange) validate(window, interval int) bool {
 				run = 0
 			}
 		}
-		if run++; run > qCapacity(window) {
+		run++
+		if run > qCapacity(window) {
 			return false
 		}
 	}

@@ -15,24 +15,83 @@ import (
 func Options() []protocols.Option {
 	return []protocols.Option{
 		{Name: "batch_max", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: MaxBatch, Tune: []int64{16, 64, 400, 1024}, Doc: "requests per batch"},
-		{Name: "batch_bytes", Kind: protocols.OptionBytes, Default: 1 << 20, Min: 1, Max: 16 << 20, Doc: "maximum bytes of operations and authenticators per batch (a larger request gets its own batch)"},
-		{Name: "batch_delay", Kind: protocols.OptionDuration, Default: 0, Min: 0, Max: int64(time.Minute), Tune: []int64{0, 2e6, 10e6}, Doc: "how long a batch waits to fill while another is in flight"},
-		{Name: "idle_delay", Kind: protocols.OptionDuration, Default: 0, Min: 0, Max: int64(time.Minute), Doc: "how long a batch waits to fill while no other is in flight, at most half of view_change_timeout; adds this much latency to reduce disk writes under light load; keep it below client_timeout"},
+		{
+			Name: "batch_bytes", Kind: protocols.OptionBytes, Default: 1 << 20, Min: 1, Max: 16 << 20,
+			Doc: "maximum bytes of operations and authenticators per batch (a larger request gets its own batch)",
+		},
+		{
+			Name: "batch_delay", Kind: protocols.OptionDuration, Default: 0,
+			Min: 0, Max: int64(time.Minute), Tune: []int64{0, 2e6, 10e6},
+			Doc: "how long a batch waits to fill while another is in flight",
+		},
+		{
+			Name: "idle_delay", Kind: protocols.OptionDuration, Default: 0, Min: 0, Max: int64(time.Minute),
+			Doc: "how long a batch waits to fill while no other is in flight, at most half of view_change_timeout; " +
+				"adds this much latency to reduce disk writes under light load; keep it below client_timeout",
+		},
 		{Name: "pipeline", Kind: protocols.OptionInt, Default: 8, Min: 1, Max: MaxWindow, Tune: []int64{1, 2, 8, 32}, Doc: "slots in flight"},
-		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: MaxWindow / 2, Doc: "checkpoint interval K in slots; the log window L is a multiple of it"},
+		{
+			Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: MaxWindow / 2,
+			Doc: "checkpoint interval K in slots; the log window L is a multiple of it",
+		},
 		{Name: "windows", Kind: protocols.OptionInt, Default: 2, Min: 2, Max: 8, Doc: "log window L in checkpoint intervals"},
-		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "maximum pending requests per replica; 16 more are admitted on retransmission"},
-		{Name: "view_change_timeout", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, Doc: "time without progress before the primary is suspected; doubles while view changes bring no progress, and stays raised while progress is slow"},
-		{Name: "view_change_timeout_max", Kind: protocols.OptionDuration, Default: int64(64 * time.Second), Min: int64(time.Millisecond), Max: int64(24 * time.Hour), Hops: 32, Doc: "upper bound of the view change timeout's exponential backoff"},
-		{Name: "fairness", Kind: protocols.OptionInt, Default: 8, Min: 1, Max: 1000, Doc: "number of timeouts for which one signed request may stay pending; longer if the queue is served in order"},
-		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "time without progress after which a replica requests missing data; backs off"},
-		{Name: "client_timeout", Kind: protocols.OptionDuration, Default: int64(500 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 4, ClientHops: 2, Doc: "client retransmission timeout, or four times the client's usual latency if that is longer; doubles on expiry, even while the cluster reports that it is busy"},
-		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "upper bound of the client's exponential backoff"},
-		{Name: "ask_all", Kind: protocols.OptionBool, Doc: "clients send each request to all replicas, which relay it to the primary; a bad path to the primary then adds no delay, at n times the request traffic"},
-		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 100_000, Doc: "requests between durable snapshots, per 16 MiB of a larger state; the log holds everything after the latest snapshot"},
+		{
+			Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24,
+			Doc: "maximum pending requests per replica; 16 more are admitted on retransmission",
+		},
+		{
+			Name: "view_change_timeout", Kind: protocols.OptionDuration, Default: int64(time.Second),
+			Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8,
+			Doc: "time without progress before the primary is suspected; " +
+				"doubles while view changes bring no progress, and stays raised while progress is slow",
+		},
+		{
+			Name: "view_change_timeout_max", Kind: protocols.OptionDuration, Default: int64(64 * time.Second),
+			Min: int64(time.Millisecond), Max: int64(24 * time.Hour), Hops: 32,
+			Doc: "upper bound of the view change timeout's exponential backoff",
+		},
+		{
+			Name: "fairness", Kind: protocols.OptionInt, Default: 8, Min: 1, Max: 1000,
+			Doc: "number of timeouts for which one signed request may stay pending; " +
+				"longer if the queue is served in order",
+		},
+		{
+			Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond),
+			Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2,
+			Doc: "time without progress after which a replica requests missing data; backs off",
+		},
+		{
+			Name: "client_timeout", Kind: protocols.OptionDuration, Default: int64(500 * time.Millisecond),
+			Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 4, ClientHops: 2,
+			Doc: "client retransmission timeout, or four times the client's usual latency if that is longer; " +
+				"doubles on expiry, even while the cluster reports that it is busy",
+		},
+		{
+			Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second),
+			Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4,
+			Doc: "upper bound of the client's exponential backoff",
+		},
+		{
+			Name: "ask_all", Kind: protocols.OptionBool,
+			Doc: "clients send each request to all replicas, which relay it to the primary; " +
+				"a bad path to the primary then adds no delay, at n times the request traffic",
+		},
+		{
+			Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 100_000,
+			Doc: "requests between durable snapshots, per 16 MiB of a larger state; " +
+				"the log holds everything after the latest snapshot",
+		},
 		{Name: "block", Kind: protocols.OptionInt, Default: 1024, Min: 0, Max: 1 << 30, Doc: "executed requests per certified block; 0 disables certificates"},
-		{Name: "certificates", Kind: protocols.OptionInt, Default: smr.CertificatesKept, Min: smr.CertificatesKept, Max: 16384, Doc: "certificates, and blocks for readers, that a replica keeps; more for short blocks, so that readers who were away catch up"},
-		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "persist votes before sending them; if false, a restarted replica is treated as having lost its disk"},
+		{
+			Name: "certificates", Kind: protocols.OptionInt, Default: smr.CertificatesKept,
+			Min: smr.CertificatesKept, Max: 16384,
+			Doc: "certificates, and blocks for readers, that a replica keeps; " +
+				"more for short blocks, so that readers who were away catch up",
+		},
+		{
+			Name: "log", Kind: protocols.OptionBool, Default: 1,
+			Doc: "persist votes before sending them; if false, a restarted replica is treated as having lost its disk",
+		},
 	}
 }
 

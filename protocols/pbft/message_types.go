@@ -32,8 +32,14 @@ func MessageTypes() []protocols.MessageType {
 		t.U64(seq)
 		t.Digest(d)
 	}
-	order := func(tag protocols.Tag, name string, mk func() wire, round func(wire) protocols.Round, tr func(wire, trace), mut ...protocols.Mutation) protocols.MessageType {
-		return protocols.MessageType{Tag: tag, Name: name, Class: protocols.ClassOrder, Seal: protocols.SealMAC, New: mk, Round: round, Trace: tr, Mutations: mut}
+	order := func(
+		tag protocols.Tag, name string, mk func() wire, round func(wire) protocols.Round, tr func(wire, trace),
+		mut ...protocols.Mutation,
+	) protocols.MessageType {
+		return protocols.MessageType{
+			Tag: tag, Name: name, Class: protocols.ClassOrder, Seal: protocols.SealMAC,
+			New: mk, Round: round, Trace: tr, Mutations: mut,
+		}
 	}
 	record := func(tag protocols.Tag, name string, mk func() wire) protocols.MessageType {
 		return protocols.MessageType{Tag: tag, Name: name, Class: protocols.ClassOrder, New: mk, Record: true}

@@ -45,7 +45,8 @@ func (o *Orderer) stillAwaitsSlot() bool {
 // onAwaitedSlotTimeout suspects the primary if a quorum lacks the overdue slot.
 func (o *Orderer) onAwaitedSlotTimeout() {
 	a := &o.awaited
-	if a.timer = 0; !o.stillAwaitsSlot() {
+	a.timer = 0
+	if !o.stillAwaitsSlot() {
 		return
 	}
 	// The timeout may have grown since the timer was set.

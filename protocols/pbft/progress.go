@@ -173,7 +173,8 @@ func (o *Orderer) measureLatency(s *slot) {
 	if !s.latencyValid {
 		return
 	}
-	if o.progress.minLatency += o.progress.minLatency / 16; o.progress.minLatency == 0 || took < o.progress.minLatency {
+	o.progress.minLatency += o.progress.minLatency / 16
+	if o.progress.minLatency == 0 || took < o.progress.minLatency {
 		o.progress.minLatency = took
 	}
 }

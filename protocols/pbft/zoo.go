@@ -65,8 +65,11 @@ func Mistakes() []zoo.Mistake {
 			Breaks: "liveness", Source: "neo-project/neo, issue 792 (dBFT 2.0)", NewReplica: withBug(stayInViewAfterCommit),
 		},
 		{
-			Name: "pbft-many-replies", Wrong: "clients wait for 2f+1 matching replies instead of f+1, and a replica that starts a view change alone stays isolated, as in the paper",
-			Breaks: "liveness", Source: "Berger, Reiser, Bessani, arXiv 2107.11144", NewClient: largeReplyQuorumClient, NewReplica: withBug(ignoreIsolatedPeers),
+			Name: "pbft-many-replies",
+			Wrong: "clients wait for 2f+1 matching replies instead of f+1, " +
+				"and a replica that starts a view change alone stays isolated, as in the paper",
+			Breaks: "liveness", Source: "Berger, Reiser, Bessani, arXiv 2107.11144",
+			NewClient: largeReplyQuorumClient, NewReplica: withBug(ignoreIsolatedPeers),
 		},
 		{
 			Name: "pbft-unsigned", Wrong: "a primary keeps proposing requests whose authenticators the backups rejected (big MAC attack)",

@@ -112,7 +112,9 @@ func (c *Copier) Again() {
 	}
 	// Attempts that allow tentative states alternate with attempts that require final ones. Replicas of older releases
 	// answer only the latter.
-	c.allowTentative = !c.allowTentative && (c.phase == backupFirstPoll && c.answerCount() <= c.Config.F || c.phase == backupSigning && c.stalled && c.attempt > 0)
+	c.allowTentative = !c.allowTentative &&
+		(c.phase == backupFirstPoll && c.answerCount() <= c.Config.F ||
+			c.phase == backupSigning && c.stalled && c.attempt > 0)
 	c.attempt = min(c.attempt+1, maxTimeoutDoublings)
 	c.Holder = (c.Holder + 1) % protocols.NodeID(c.Config.N)
 	c.poll(backupFirstPoll)

@@ -69,12 +69,14 @@ func (x *notary) onBackupFetchState(from protocols.NodeID, i int, m *FetchState)
 		if now.Sub(c.rateLimitWindowStart) > x.opt.TransferTimeout {
 			c.rateLimitWindowStart, c.signCount = now, 0
 		}
-		if c.signCount++; c.signCount > maxBackupSignatures {
+		c.signCount++
+		if c.signCount > maxBackupSignatures {
 			return
 		}
 		c.keepSnapshot, c.allowTentative = m.Chunk == opSignAndSnapshot ||
 			m.Chunk == opSignAndSnapshotTentative, m.Chunk == opSignTentative || m.Chunk == opSignAndSnapshotTentative
-		if c.position = max(m.Slot, x.exec.Executed()); c.allowTentative && m.Slot > 0 && x.exec.canRewindTo(m.Slot) {
+		c.position = max(m.Slot, x.exec.Executed())
+		if c.allowTentative && m.Slot > 0 && x.exec.canRewindTo(m.Slot) {
 			c.position = m.Slot
 		}
 		c.requestedAt = now
@@ -107,7 +109,8 @@ func (x *notary) signDueBackups() {
 			continue
 		}
 		at := c.position
-		if c.position = 0; !x.exec.canRewindTo(at) {
+		c.position = 0
+		if !x.exec.canRewindTo(at) {
 			// A state transfer has skipped the requested position, so sign the latest eligible state instead.
 			at = limit
 		}
@@ -121,7 +124,8 @@ func (x *notary) signDueBackups() {
 // answer, so that the client tries another replica.
 func (x *notary) signBackup(i int) {
 	c, m := &x.backups[i], &Certify{Applied: x.exec.Executed()}
-	if m.State, m.Root = x.exec.Digest(); c.allowTentative && x.speculative {
+	m.State, m.Root = x.exec.Digest()
+	if c.allowTentative && x.speculative {
 		m.Root = protocols.Digest{}
 	}
 	if c.keepSnapshot && !x.snapshotForBackup(c, m) {

@@ -178,7 +178,9 @@ func readBatches(s *State, maxBytes int) (after uint64, requests []protocols.Req
 	after, b = binary.BigEndian.Uint64(b[len(batchesMagic):]), b[len(batchesMagic)+8:]
 	for len(b) > 0 {
 		r, rest, ok := readRequest(b)
-		if b, maxBytes = rest, maxBytes-len(r.Op)-requestOverhead; !ok || maxBytes < 0 {
+		b = rest
+		maxBytes -= len(r.Op) + requestOverhead
+		if !ok || maxBytes < 0 {
 			return 0, nil, errInvalidBatches
 		}
 		requests = append(requests, r)
@@ -259,7 +261,8 @@ func (x *Replica) logBatches(known []recentBatch, requests []protocols.Request, 
 		for i := range more {
 			r := more[i]
 			r.Signed, r.Auth = false, nil
-			if size += len(r.Op); size > maxBlockPieceBytes && len(list) > 0 || len(list) == maxRequestsPerRecord {
+			size += len(r.Op)
+			if size > maxBlockPieceBytes && len(list) > 0 || len(list) == maxRequestsPerRecord {
 				x.env.Log(&BatchesRecord{Requests: list})
 				list, size = nil, len(r.Op)
 			}

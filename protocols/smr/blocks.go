@@ -207,7 +207,10 @@ func (x *notary) restoreBlocks(list []Block) {
 		c := m.Certificate
 		if c.Applied == 0 {
 			b.openBlock.endPosition = x.exec.Executed()
-		} else if b.openBlock.endPosition = c.Applied; uint64(len(b.openBlock.requests)) >= b.blockSize {
+			continue
+		}
+		b.openBlock.endPosition = c.Applied
+		if uint64(len(b.openBlock.requests)) >= b.blockSize {
 			b.completeBlocks, b.openBlock = append(b.completeBlocks, b.openBlock), keptBlock{}
 			b.limitBundles()
 			if len(c.Signers) > 0 {
@@ -293,7 +296,8 @@ func (x *notary) blockAfter(after uint64, from uint32) (answer Block) {
 func countRequestsThatFit(requests []protocols.Request, limit int) int {
 	n := 0
 	for size := 0; n < len(requests); n++ {
-		if size += len(requests[n].Op); size > limit && n > 0 {
+		size += len(requests[n].Op)
+		if size > limit && n > 0 {
 			break
 		}
 	}

@@ -80,7 +80,8 @@ func (b *blockLog) limitBundles() {
 func newestBlocks(pieces []Block) []Block {
 	first, count, size := len(pieces), 0, int64(0)
 	for i := len(pieces) - 1; i >= 0; i-- {
-		if size += bundleBytesOf(pieces[i].Requests); size > maxLoggedBundleBytes && count >= minLoggedBlocks {
+		size += bundleBytesOf(pieces[i].Requests)
+		if size > maxLoggedBundleBytes && count >= minLoggedBlocks {
 			break
 		}
 		if pieces[i].From == 0 {

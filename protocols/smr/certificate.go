@@ -135,7 +135,10 @@ func VerifyCertificate(c *Certificate, h protocols.Hasher, verify func(signer pr
 // shell runs, or "" if their protocol is not nested in another. The verifier uses a, which accounts for the cost.
 func SignedAt(a protocols.Auth, path string) func(signer protocols.NodeID, d protocols.Digest, signature []byte) bool {
 	return func(signer protocols.NodeID, d protocols.Digest, signature []byte) bool {
-		return a.VerifyPart(&protocols.Part{Kind: protocols.PartSignature, Signer: signer, Path: path, Type: TagCertify, Digest: d, Proof: signature, Outside: true}, 0, 0)
+		return a.VerifyPart(&protocols.Part{
+			Kind: protocols.PartSignature, Signer: signer, Path: path, Type: TagCertify,
+			Digest: d, Proof: signature, Outside: true,
+		}, 0, 0)
 	}
 }
 

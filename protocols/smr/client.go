@@ -215,7 +215,8 @@ func (c *Client) Timeout(t protocols.Timer) {
 		r.Auth = c.env.Auth().Sign(protocols.TagRequest, r.Known(c.env.Auth()))
 		c.currentRequest = &r
 	}
-	if c.retransmissions++; !c.switchedReplica {
+	c.retransmissions++
+	if !c.switchedReplica {
 		c.replicaSwitches, c.switchedReplica = c.replicaSwitches+1, true
 	}
 	c.env.Multicast(to, c.currentRequest)

@@ -99,7 +99,8 @@ func (x *Executor) extend(c *compaction, index uint64) {
 // still writing it. The caller takes ownership.
 func (x *Executor) finishSnapshot(index uint64, digest protocols.Digest) (*State, error) {
 	c, s := &x.compaction, x.compaction.state
-	if x.extend(c, index); s == nil || s.Busy() && !x.legacySnapshots || c.endIndex != index {
+	x.extend(c, index)
+	if s == nil || s.Busy() && !x.legacySnapshots || c.endIndex != index {
 		return nil, nil
 	}
 	if c.baseSize == 0 {

@@ -120,8 +120,8 @@ func (n *Notary) Flush() {
 	n.answerChallenges()
 	n.forwardConfirms()
 	c, waited := &n.confirms, n.confirms.awaitingFinality
-	if c.awaitingFinality = !n.epochEnded && (n.blockAwaitsFinality() ||
-		n.backupAwaitsFinality()); !c.awaitingFinality {
+	c.awaitingFinality = !n.epochEnded && (n.blockAwaitsFinality() || n.backupAwaitsFinality())
+	if !c.awaitingFinality {
 		return
 	}
 	witnesses, head := n.syncTerm()

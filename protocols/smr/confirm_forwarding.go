@@ -99,7 +99,8 @@ func (n *Notary) forwardConfirms() {
 	f.forwardedIndex = index
 	round := f.queues.Take(witnesses, position)
 	for _, id := range n.cfg.Replicas {
-		if m := round.For(n.confirms.term, id); id == self {
+		m := round.For(n.confirms.term, id)
+		if id == self {
 			n.onForwardedConfirms(self, m, protocols.Verdicts{}) // admission verified these MACs on their arrival
 		} else if len(m.Groups) > 0 {
 			n.env.Send(id, m)

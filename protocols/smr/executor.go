@@ -191,7 +191,8 @@ func (x *Executor) execute(r *protocols.Request, known *Prechecked) []byte {
 	reply := x.applyOperation(r)
 	if x.checkReconfig != nil && !x.ignoreReconfig {
 		if answer, next := x.checkReconfig(r.Op); answer != nil {
-			if reply = answer; next != nil {
+			reply = answer
+			if next != nil {
 				x.stateEpochRecord = next
 			}
 		}
@@ -218,7 +219,8 @@ func (x *Executor) verifyApp(c protocols.SigCheck) bool {
 		return ok
 	}
 	ok := x.assumeSignaturesValid
-	if x.skippedVerification = x.skippedVerification || ok; !ok {
+	x.skippedVerification = x.skippedVerification || ok
+	if !ok {
 		ok = x.env.Auth().VerifyApp(c)
 	}
 	if x.undoEnabled {

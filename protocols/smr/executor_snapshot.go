@@ -25,7 +25,8 @@ func (x *Executor) snapshot(storage protocols.Env) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	if x.snapshotSize = int(s.Size()); !inBackground {
+	x.snapshotSize = int(s.Size())
+	if !inBackground {
 		x.env.Auth().Charge(protocols.OpSnapshot, x.snapshotSize)
 	}
 	return s, nil
@@ -115,7 +116,8 @@ func (x *Executor) restoreVerified(s *State, verify func(fresh *Executor) error)
 		return errors.New("snapshot: missing")
 	}
 	d := s.decoded
-	if s.decoded = nil; d == nil {
+	s.decoded = nil
+	if d == nil {
 		x.env.Auth().Charge(protocols.OpSnapshot, int(s.Size()))
 		d = &decodedState{exec: x.withoutState()}
 		d.err = d.exec.decode(s.reader())

@@ -38,6 +38,7 @@ var (
 // Points lists the failpoints of Replica and Client, for the entries of the protocols that use them.
 func Points() []protocols.Point {
 	return []protocols.Point{
-		pointRelayNow, pointSnapshotEarly, pointDropSignatureResults, pointSkipCachedReply, pointIgnoreFetchState, pointSendOnlyFirstChunk, pointForceFullSnapshot, pointSwitchSource, pointRetransmitEarly,
+		pointRelayNow, pointSnapshotEarly, pointDropSignatureResults, pointSkipCachedReply,
+		pointIgnoreFetchState, pointSendOnlyFirstChunk, pointForceFullSnapshot, pointSwitchSource, pointRetransmitEarly,
 	}
 }

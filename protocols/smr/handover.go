@@ -89,7 +89,8 @@ func (x *Executor) backgroundSnapshot() *State {
 // extendHandover adds the requests up to index to the prepared state, if there is one.
 func (x *Executor) extendHandover(index uint64) {
 	h := &x.handover
-	if x.extend(&h.compaction, index); len(h.requests) > largeStateBytes && !h.state.Busy() {
+	x.extend(&h.compaction, index)
+	if len(h.requests) > largeStateBytes && !h.state.Busy() {
 		h.writeRequests()
 	}
 }
@@ -127,7 +128,8 @@ func (x *Executor) takeOver(s *State, want protocols.Digest) bool {
 		return false
 	}
 	end, old := x.previous.End, x.previous.End.exec
-	if x.previous.End = nil; old == nil || old.blockSize != x.blockSize || old.repliesPerClient != x.repliesPerClient {
+	x.previous.End = nil
+	if old == nil || old.blockSize != x.blockSize || old.repliesPerClient != x.repliesPerClient {
 		return false
 	}
 	fresh := x.withoutState()

@@ -195,7 +195,8 @@ func (n *Notary) Final(index uint64) {
 	for len(n.tentativeRequests) > 0 && n.tentativeRequests[0].index <= index {
 		t := n.tentativeRequests[0]
 		n.tentativeRequests[0], n.tentativeRequests, n.finalIndex = tentativeRequest{}, n.tentativeRequests[1:], t.index
-		if n.blocks.appendRequest(t.request, t.index, t.startsBlock); t.blockEndVote != nil {
+		n.blocks.appendRequest(t.request, t.index, t.startsBlock)
+		if t.blockEndVote != nil {
 			n.certifyBlock(t.blockEndVote, n.replaying)
 		}
 	}

@@ -218,7 +218,8 @@ func (p *Pending) Remove(k protocols.RequestKey) {
 	p.unlink(&p.allRequests, listAll, i)
 	p.unlink(p.authKindList(p.items[i].req), listByAuthKind, i)
 	first := i == c.first-1
-	if p.unlink(&c, listByClient, i); c.len == 0 {
+	p.unlink(&c, listByClient, i)
+	if c.len == 0 {
 		delete(p.clients, k.Client)
 	} else {
 		if first {

@@ -57,7 +57,8 @@ func (p *Prechecked) Checks() []protocols.SigCheck { return p.checks }
 // Answer records which of the checks failed.
 func (p *Prechecked) Answer(bad []int) {
 	for _, i := range bad {
-		if p.invalidIndexes.Add(i); i < len(p.senders) {
+		p.invalidIndexes.Add(i)
+		if i < len(p.senders) {
 			p.forgers.add(p.senders[i])
 		}
 	}

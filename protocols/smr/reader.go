@@ -192,13 +192,15 @@ func (r *Reader) Timeout(t protocols.Timer) bool {
 		return true
 	}
 	if r.search.missCount > 0 && !r.search.skippingGap {
-		if r.nextSource(); r.timer == t.ID { // the search has ended without a block
+		r.nextSource()
+		if r.timer == t.ID { // the search has ended without a block
 			r.restartTimer(0)
 		}
 		return true
 	}
 	// A silent replica either has no new block or is faulty, so the reader also probes the others.
-	if r.pollCount++; r.pollCount%pollsPerProbe == 0 && r.Config.N > 1 {
+	r.pollCount++
+	if r.pollCount%pollsPerProbe == 0 && r.Config.N > 1 {
 		r.probe(0)
 		r.restartTimer(0)
 	} else {
@@ -337,7 +339,8 @@ func (r *Reader) acceptBlock(from protocols.NodeID, c *Certificate, requests []p
 	case streamClosed || r.acknowledges:
 		r.fetchFrom(from)
 	}
-	if r.gracePolls = 1; hasBundle(requests) { // a poll makes the source resend the blocks in flight
+	r.gracePolls = 1
+	if hasBundle(requests) { // a poll makes the source resend the blocks in flight
 		r.gracePolls = pollsPerProbe - 1
 	}
 	for _, id := range [...]protocols.NodeID{from, r.Beside} {

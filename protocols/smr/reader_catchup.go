@@ -50,7 +50,8 @@ func (r *Reader) onCatchUpTimeout() {
 	if l.transfer != nil { // the transfer has its own timer
 		return
 	}
-	if l.idlePolls++; l.idlePolls > maxIdlePolls {
+	l.idlePolls++
+	if l.idlePolls > maxIdlePolls {
 		r.startCatchUp((r.source + 1) % protocols.NodeID(r.Config.N))
 		return
 	}
@@ -140,7 +141,8 @@ func (l *readerCatchUp) verify(x *Executor) error {
 	c := &l.cert
 	got, root := x.Digest()
 	if c.State.IsZero() {
-		if got = root; x.app.Version() != c.Applied {
+		got = root
+		if x.app.Version() != c.Applied {
 			return fmt.Errorf("snapshot: %d operations, want %d", x.app.Version(), c.Applied)
 		}
 	}

@@ -195,7 +195,8 @@ func (x *notary) endEpoch() {
 	case *StateRecord:
 		r.Blocks = blocks
 	case *StoredState:
-		if r.Blocks = blocks; !migrated { // a migrated application does not come from the next epoch's constructor
+		r.Blocks = blocks
+		if !migrated { // a migrated application does not come from the next epoch's constructor
 			e.exec = &last
 		}
 	}

@@ -30,7 +30,8 @@ func (q *executionQueue) len() int { return len(q.batches) - q.head }
 // pop removes the oldest batch.
 func (q *executionQueue) pop() {
 	q.batches[q.head] = deliveredBatch{}
-	if q.head++; q.head == len(q.batches) || q.head >= queueCompactionThreshold && 2*q.head >= len(q.batches) {
+	q.head++
+	if q.head == len(q.batches) || q.head >= queueCompactionThreshold && 2*q.head >= len(q.batches) {
 		n := copy(q.batches, q.batches[q.head:]) // compact, so that a queue that is never empty stays bounded
 		clear(q.batches[n:])
 		q.batches, q.head = q.batches[:n], 0
@@ -61,7 +62,8 @@ func (q *executionQueue) unindexBatch(d *deliveredBatch) {
 	}
 	for i := range d.batch {
 		k := d.batch[i].Key()
-		if q.requestCounts[k]--; q.requestCounts[k] == 0 {
+		q.requestCounts[k]--
+		if q.requestCounts[k] == 0 {
 			delete(q.requestCounts, k)
 		}
 	}
@@ -157,7 +159,8 @@ func (x *Replica) execute() {
 		}
 		var known *Prechecked
 		if c != nil {
-			if known = c.results; x.failpoints.Hit(&pointDropSignatureResults) {
+			known = c.results
+			if x.failpoints.Hit(&pointDropSignatureResults) {
 				known = nil
 			}
 			delete(x.checks.byDigest, d.digest)

@@ -20,7 +20,8 @@ func (x *Replica) onFetchState(from protocols.NodeID, m *FetchState) {
 		if (chunk > 0 || !x.failpoints.Hit(&pointForceFullSnapshot)) && x.sendBatches(from, chunk, s) {
 			return
 		}
-		if least = s.after + 1; chunk > 0 { // the batches were pruned mid-transfer, so start a snapshot
+		least = s.after + 1
+		if chunk > 0 { // the batches were pruned mid-transfer, so start a snapshot
 			chunk = 0
 		}
 	}
@@ -143,7 +144,8 @@ func (x *Replica) onState(from protocols.NodeID, m *StateChunk) {
 		Kind: protocols.EventTransfer, Seq: slot, Index: x.exec.Executed(), Peer: from, Digest: digest,
 	})
 	x.emitRoot(slot)
-	if x.markStable(c); !batches {
+	x.markStable(c)
+	if !batches {
 		x.recentBatches.reset(slot)
 		c.snapshot = snapshot
 		x.persistSnapshot(c)

@@ -54,7 +54,9 @@ func (s *State) moveToHost() error {
 	if s.env == nil {
 		return nil
 	}
-	if s.stored, s.env = protocols.NewState(s.env), nil; s.stored == nil {
+	s.stored = protocols.NewState(s.env)
+	s.env = nil
+	if s.stored == nil {
 		return nil
 	}
 	_, err := s.stored.Write(s.memory.Bytes())

@@ -109,7 +109,10 @@ type batchRequest struct {
 // NewTransfer returns a Transfer for use outside Replica. timeout is how long it waits for an unresponsive source. It
 // accepts a state only if Fetch has asked for it and its slot is at least the current result of least.
 func NewTransfer(env protocols.Env, timeout time.Duration, least func() uint64) *Transfer {
-	return &Transfer{env: env, failpoints: protocols.PointsOf(env), timeout: timeout, minUsefulSlot: least, vouched: func(uint64, protocols.Digest) bool { return false }}
+	return &Transfer{
+		env: env, failpoints: protocols.PointsOf(env), timeout: timeout, minUsefulSlot: least,
+		vouched: func(uint64, protocols.Digest) bool { return false },
+	}
 }
 
 // StoreLarge writes large incoming states to the host's storage. The caller must then use OnState.
@@ -263,8 +266,12 @@ func (t *Transfer) Next() {
 	}
 	t.batches.unsupported = false
 	t.sources.currentIndex = (t.sources.currentIndex + 1) % len(t.sources.ids)
-	if t.sources.skippedCount++; t.sources.skippedCount >= len(t.sources.ids) {
-		t.sources.skippedCount, t.sources.maxSlowPeriods, t.sources.chunkLimit, t.target.minSlot = 0, min(2*t.sources.maxSlowPeriods, 1<<20), min(2*t.sources.chunkLimit, maxChunks), 0
+	t.sources.skippedCount++
+	if t.sources.skippedCount >= len(t.sources.ids) {
+		t.sources.skippedCount = 0
+		t.sources.maxSlowPeriods = min(2*t.sources.maxSlowPeriods, 1<<20)
+		t.sources.chunkLimit = min(2*t.sources.chunkLimit, maxChunks)
+		t.target.minSlot = 0
 		// All sources have failed, perhaps because the round trip exceeds the period. Double the period.
 		t.period.length = min(2*t.period.length, maxBackoffFactor*t.timeout)
 	}

@@ -34,7 +34,10 @@ func (t *Transfer) setServedSnapshot(slot uint64, digest protocols.Digest, snaps
 		t.servedSnapshots.dropPreviousSnapshot()
 	case t.servedSnapshots.lastFetchSlot == t.servedSnapshots.slot && t.servedSnapshots.slot != slot:
 		t.servedSnapshots.dropPreviousSnapshot()
-		t.servedSnapshots.previousCheckpoint, former = checkpoint{slot: t.servedSnapshots.slot, digest: t.servedSnapshots.digest, snapshot: t.servedSnapshots.snapshot}, nil
+		t.servedSnapshots.previousCheckpoint = checkpoint{
+			slot: t.servedSnapshots.slot, digest: t.servedSnapshots.digest, snapshot: t.servedSnapshots.snapshot,
+		}
+		former = nil
 	case t.servedSnapshots.lastFetchSlot != t.servedSnapshots.previousCheckpoint.slot:
 		t.servedSnapshots.dropPreviousSnapshot()
 	}

@@ -76,10 +76,15 @@ func (r Replica) validate() error {
 		}
 	}
 	if r.Correct > r.Benign {
-		return fmt.Errorf("correct is %d and benign is %d, but every correct replica is benign; lower correct to %d, or raise benign", r.Correct, r.Benign, r.Benign)
+		return fmt.Errorf(
+			"correct is %d and benign is %d, but every correct replica is benign; lower correct to %d, or raise benign",
+			r.Correct, r.Benign, r.Benign)
 	}
 	if r.Avail >= r.Benign {
-		return fmt.Errorf("avail is %d and benign is %d, but crashes and delays cost availability only; lower avail below %d, or raise benign", r.Avail, r.Benign, r.Benign)
+		return fmt.Errorf(
+			"avail is %d and benign is %d, but crashes and delays cost availability only; "+
+				"lower avail below %d, or raise benign",
+			r.Avail, r.Benign, r.Benign)
 	}
 	return nil
 }

@@ -60,7 +60,8 @@ func (r *Repeats[Peer]) Allow(now time.Duration, peer Peer, progress uint64) (ok
 		p = repeatState{progress: progress}
 	}
 	if ok = p.Ready(now); ok {
-		if p.exchangeCount++; p.exchangeCount >= FreeRepeats {
+		p.exchangeCount++
+		if p.exchangeCount >= FreeRepeats {
 			p.Pause(now, minRepeatPause, maxRepeatPause)
 		}
 	}

@@ -76,7 +76,8 @@ func (list *Requests) UnmarshalMsg(b []byte) ([]byte, error) {
 		return nil, errMalformed
 	}
 	count := int(binary.BigEndian.Uint16(b))
-	if b = b[2:]; count > MaxRequests {
+	b = b[2:]
+	if count > MaxRequests {
 		return nil, errTooLarge
 	} else if count*headerSize/8 > len(b) {
 		return nil, errMalformed

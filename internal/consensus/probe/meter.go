@@ -67,7 +67,8 @@ func (m *Meter) Trip() time.Duration { return m.roundTrip }
 
 // NoteRequest records the size of an operation that the leader has to send.
 func (m *Meter) NoteRequest(bytes int) {
-	if bytes = min(max(bytes, minPaddingBytes), maxPaddingBytes); m.requestBytes == 0 {
+	bytes = min(max(bytes, minPaddingBytes), maxPaddingBytes)
+	if m.requestBytes == 0 {
 		m.requestBytes = bytes
 	}
 	m.requestBytes += (bytes - m.requestBytes) / 8
@@ -79,7 +80,8 @@ func (m *Meter) NoteProgress() {
 	if m.roundTrip == 0 {
 		return
 	}
-	if m.decisionsSinceEcho++; (m.decisionsSinceEcho >= remeasureThreshold ||
+	m.decisionsSinceEcho++
+	if (m.decisionsSinceEcho >= remeasureThreshold ||
 		m.env.Now().Sub(m.sentAt)/remeasureThreshold >= m.roundTrip) && m.queueDelay() == 0 {
 		m.sendEcho()
 	}

@@ -141,7 +141,8 @@ func (r *Retry) Redirect(to protocols.NodeID) {
 // Backdate adds d to the request's age. d is the time that the request spent in other protocol instances before Start
 // was called. If d is at least Config.Max, the first retransmission takes place even if the replicas answer BUSY.
 func (r *Retry) Backdate(d time.Duration) {
-	if r.invokedAt = r.startedAt.Add(-d); d >= r.maxWait() {
+	r.invokedAt = r.startedAt.Add(-d)
+	if d >= r.maxWait() {
 		r.Cancel()
 		r.roundLength, r.roundCount = r.cfg.Timeout, 0
 		r.startRound(r.roundLength)
@@ -410,7 +411,8 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 	}
 	r.isHeldByReplica, p.answeredRound = r.isHeldByReplica || m.Held, max(p.answeredRound, int(m.Round))
 	r.hasEverAnswered[from] = true
-	if p.noCopyNeededRound = 0; m.Final {
+	p.noCopyNeededRound = 0
+	if m.Final {
 		p.noCopyNeededRound = r.roundCount
 	}
 	// Send a copy to a newly discovered leader even if it reports Stalled, because an idle cluster reports Stalled too.
@@ -428,7 +430,8 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 
 // countAnswer counts a replica's first answer in the current round.
 func (r *Retry) countAnswer(m *Busy) {
-	if r.answerCount++; !m.Stalled {
+	r.answerCount++
+	if !m.Stalled {
 		r.busyAnswerCount++
 	}
 	if r.roundCount == r.overdueRound && r.cfg.Reports && r.Starved() { // further answers cannot change the outcome

@@ -78,7 +78,8 @@ func (q *Queue) Add(reader protocols.NodeID, nonce protocols.Digest, settled fun
 		if q.waiting[i].reader != reader {
 			continue
 		}
-		if held++; held == maxBurstChallenges {
+		held++
+		if held == maxBurstChallenges {
 			q.waiting[i] = c
 			return
 		}

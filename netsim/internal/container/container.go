@@ -36,7 +36,8 @@ func (q *FIFO[T]) Push(x T) {
 func (q *FIFO[T]) Pop() (x T) {
 	x, q.items[q.head] = q.items[q.head], x
 	q.head = (q.head + 1) & (len(q.items) - 1)
-	if q.count--; q.count == 0 && len(q.items) > maxIdleCapacity {
+	q.count--
+	if q.count == 0 && len(q.items) > maxIdleCapacity {
 		*q = FIFO[T]{}
 	}
 	return x

@@ -113,7 +113,8 @@ func (r *Recorder) Send(kind Kind, from protocols.NodeID, m protocols.Message) E
 
 // Observe records that a client invokes a request or accepts its result.
 func (r *Recorder) Observe(ev *protocols.Event) {
-	switch key := (protocols.RequestKey{Client: ev.Client, Timestamp: ev.Timestamp}); ev.Kind {
+	key := protocols.RequestKey{Client: ev.Client, Timestamp: ev.Timestamp}
+	switch ev.Kind {
 	case protocols.EventInvoked:
 		if !r.requests[key].isOpen() {
 			r.requests[key] = &request{invokingStep: r.Current}

@@ -202,7 +202,8 @@ func (c *Channel[P]) enqueue(now int64, r *radio[P], q *packetQueue[P], p P) {
 		}
 		c.contenders.Push(r.backoffEndSlot, r)
 	}
-	if c.lastEnqueueSeq++; q.Len() == 0 {
+	c.lastEnqueueSeq++
+	if q.Len() == 0 {
 		r.queues.Push(c.lastEnqueueSeq, q)
 	}
 	q.Push(queuedPacket[P]{packet: p, enqueueSeq: c.lastEnqueueSeq})
@@ -326,7 +327,8 @@ func (c *Channel[P]) endTransmission() {
 		} else {
 			r.contentionWindow = minWindow
 		}
-		if c.backOff(r, c.elapsedSlots); r.queues.Len() > 0 {
+		c.backOff(r, c.elapsedSlots)
+		if r.queues.Len() > 0 {
 			c.contenders.Push(r.backoffEndSlot, r)
 		}
 	}
