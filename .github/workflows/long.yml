@@ -23,12 +23,12 @@ jobs:
       matrix:
         jobs: ["^check/", "^portals/", "^test/", "^suite/", "^step/", "^[^/]*$"]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # tests build the last release
       - run: git config --global --add safe.directory '*'
       - run: .ci/long '${{ matrix.jobs }}'
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: always()
         with:
           name: logs-${{ strategy.job-index }}

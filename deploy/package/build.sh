@@ -32,6 +32,13 @@ build() { # os, arch
 	GOOS=$1 GOARCH=$2 "$work/notices" "$out/licenses"
 }
 
+# debian_changelog prints the changelog that Debian's policy requires of a package without a Debian revision.
+debian_changelog() {
+	printf 'edgebft (%s) unstable; urgency=medium\n\n  * %s\n\n -- %s  %s\n' "$VERSION" \
+		"Release $release. CHANGELOG.md in this directory lists the changes." "$MAINTAINER" \
+		"$(date -uR -d "@$SOURCE_DATE_EPOCH")"
+}
+
 [[ $TARGETS != *windows* ]] || command -v zip >/dev/null || { echo "the Windows archive needs zip" >&2; exit 1; }
 [[ $TARGETS != *linux* ]] || GOBIN=$work go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.0
 go build -o "$work/notices" ./internal/tools/notices
@@ -61,6 +68,8 @@ for target in $TARGETS; do
 	fi
 	[ "$os" != linux ] || (
 		cd "$work/$name"
+		debian_changelog | gzip -9n >changelog.gz
+		touch -d "@$SOURCE_DATE_EPOCH" changelog.gz
 		ARCH=$label "$work/nfpm" package --config "$root/deploy/package/nfpm.yaml" --target "$work/dist/$name.deb"
 	)
 	rm -r "${work:?}/$name"

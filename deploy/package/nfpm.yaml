@@ -17,6 +17,7 @@ contents:
   - {src: /usr/lib/edgebft/edgebft, dst: /usr/bin/edgebft, type: symlink}
   - {src: /usr/lib/edgebft/edgebftd, dst: /usr/bin/edgebftd, type: symlink}
   - {src: LICENSE, dst: /usr/share/doc/edgebft/copyright}
+  - {src: changelog.gz, dst: /usr/share/doc/edgebft/changelog.gz}
   - {src: "*.md", dst: /usr/share/doc/edgebft/}
   - {src: docs, dst: /usr/share/doc/edgebft/docs, type: tree}
   - {src: deploy, dst: /usr/share/doc/edgebft/deploy, type: tree}

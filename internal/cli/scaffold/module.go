@@ -38,6 +38,9 @@ const modulePath = "github.com/edgebft/edgebft"
 // minGoVersion is the Go version that edgebft, and therefore every generated module, requires.
 const minGoVersion = "1.26.0"
 
+// toolchain is the Go release that an older go command downloads for a generated module.
+const toolchain = "go1.26.8"
+
 type moduleOptions struct {
 	name, dir      string
 	byzantine      bool
@@ -160,7 +163,7 @@ func moduleFiles(o moduleOptions, t moduleTemplate) (files map[string][]byte, ti
 	if source == "" {
 		source = findEdgebftSource()
 	}
-	head := fmt.Sprintf("module %s\n\ngo %s\n\n", o.importPath(), minGoVersion)
+	head := fmt.Sprintf("module %s\n\ngo %s\n\ntoolchain %s\n\n", o.importPath(), minGoVersion, toolchain)
 	if t.generatesCodecs { // so that "go mod tidy" keeps the generator's dependencies
 		head += "tool " + modulePath + "/cmd/codecgen\n\n"
 	}

@@ -144,6 +144,7 @@ func TestProtocolTemplateMatchesNetsimExample(t *testing.T) {
 	mod, err := os.ReadFile(filepath.Join("..", "..", "..", "go.mod"))
 	require.NoError(t, err)
 	require.Contains(t, string(mod), "\ngo "+minGoVersion+"\n")
+	require.Contains(t, string(mod), "\ntoolchain "+toolchain+"\n", "raise the constant toolchain together with go.mod")
 }
 
 // A generated module can depend only on a version that the go command can download.
