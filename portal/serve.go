@@ -23,13 +23,13 @@ import (
 	"github.com/edgebft/edgebft/internal/server/followhost"
 	"github.com/edgebft/edgebft/portal/internal/api"
 	"github.com/edgebft/edgebft/portal/internal/broker"
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/portal/internal/exchange"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/link"
 	"github.com/edgebft/edgebft/portal/internal/monitor"
 	"github.com/edgebft/edgebft/portal/internal/nickname"
 	"github.com/edgebft/edgebft/portal/internal/order"
-	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/portal/internal/thing"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -163,7 +163,7 @@ type process struct {
 	visitors         visitors
 	monitor          *monitor.Monitor
 	txQueue          *order.Queue
-	relay            relay.Relay
+	relay            devicerelay.Relay
 	peerPortals      *thing.Peers
 	uplink           *exchange.Uplink
 	hubCAs           *x509.CertPool

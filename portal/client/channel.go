@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/edgebft/edgebft/portal/internal/relay"
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -58,7 +58,7 @@ func (c *Client) applyLedgerTerms(ctx context.Context, device market.ID, o *Read
 	if o.Price == 0 { // with a price of 0, the channel would have no price limit
 		return fmt.Errorf("%s reports an offer without a price; use another portal", c.URL())
 	}
-	o.SettleMS = max(rules.Params.Settle, rules.Params.MinSettle, uint64(relay.MinSettle.Milliseconds()))
+	o.SettleMS = max(rules.Params.Settle, rules.Params.MinSettle, uint64(devicerelay.MinSettle.Milliseconds()))
 	if o.Payee, o.Owner = payee.Account, d.Owner; rules.Params.Version < 6 {
 		o.Owner = 0
 	}

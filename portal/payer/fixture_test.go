@@ -22,9 +22,9 @@ import (
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/agent"
 	"github.com/edgebft/edgebft/portal/internal/api"
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
-	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/portal/internal/spending"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -104,7 +104,7 @@ func (f *fixture) freeAddress() string {
 
 func (f *fixture) startPortal() {
 	h, err := api.New(f.cluster.Ledger, f.cluster, api.Options{
-		Relay: new(relay.Relay), Things: f.TempDir(), Reads: 1e6, Writes: 1e6,
+		Relay: new(devicerelay.Relay), Things: f.TempDir(), Reads: 1e6, Writes: 1e6,
 		Origin: func() time.Time { return time.Now().Add(-time.Duration(f.ledgerTimeLag.Load())) },
 	})
 	require.NoError(f, err)

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/portal/internal/direct"
-	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/portal/internal/spending"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -52,7 +52,7 @@ func (f *funding) adopt(ctx context.Context) (usable bool, err error) {
 	return f.syncWithDevice(ctx)
 }
 
-const minSettleMS = uint64(relay.MinSettle / time.Millisecond)
+const minSettleMS = uint64(devicerelay.MinSettle / time.Millisecond)
 
 func (f *funding) settlementPeriod(ctx context.Context) (uint64, error) {
 	var rules struct {

@@ -21,8 +21,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/api"
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/portal/internal/direct"
-	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/portal/payer"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -217,16 +217,16 @@ func TestTunnelsAreLimitedPerAddress(t *testing.T) {
 	t.Parallel()
 	f := newChannelPortal(t, api.Options{Reads: 1e6})
 	ctx, url, online := t.Context(), f.device.Portal, make(chan struct{})
-	dial := func() (net.Conn, error) { return relay.DialTunnel(ctx, url, f.id()) }
+	dial := func() (net.Conn, error) { return devicerelay.DialTunnel(ctx, url, f.id()) }
 	f.start()
 	_, err := dial()
 	require.ErrorContains(t, err, "without --upstream")
 	f.stop()
 	go func() {
-		_ = relay.Sell(ctx, url, f.device.Key, relay.Offer{Device: f.id(), Calls: true}, func() { close(online) },
-			func(ctx context.Context, q *relay.Request) relay.Reply {
-				_, _ = relay.AcceptTunnel(ctx, url, q.Tunnel) // ends with the payer's connection
-				return relay.Reply{}
+		_ = devicerelay.Sell(ctx, url, f.device.Key, devicerelay.Offer{Device: f.id(), Calls: true}, func() { close(online) },
+			func(ctx context.Context, q *devicerelay.Request) devicerelay.Reply {
+				_, _ = devicerelay.AcceptTunnel(ctx, url, q.Tunnel) // ends with the payer's connection
+				return devicerelay.Reply{}
 			})
 	}()
 	<-online

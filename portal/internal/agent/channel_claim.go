@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 	"github.com/edgebft/edgebft/portal/internal/lastseen"
-	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
 const (
-	claimInterval  = relay.MinSettle / 60
+	claimInterval  = devicerelay.MinSettle / 60
 	maxChannelIdle = 24 * time.Hour
 	// maxChannelMissing is how long the device keeps the promise of a channel that its portal does not have. The ledger
 	// has usually pruned such a channel, but the portal may also lag, or serve another ledger.
@@ -191,7 +191,7 @@ func (c *sellerChannel) isWorthClaiming(fee uint32) bool {
 	return c.Sig != market.Sig{} && c.Cum >= uint64(fee)
 }
 
-func (s *seller) closeOnRequest(ctx context.Context, p market.Promise) relay.Reply {
+func (s *seller) closeOnRequest(ctx context.Context, p market.Promise) devicerelay.Reply {
 	if !s.connected.Load() {
 		return refusePromise(http.StatusServiceUnavailable, "the device cannot reach its portal")
 	}

@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/portal/internal/direct"
-	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -29,14 +29,14 @@ func (s *seller) offerReading(value float64) {
 	s.readingArrived = make(chan struct{})
 }
 
-func refusePromise(status int, format string, args ...any) relay.Reply {
-	return relay.Reply{Refusal: relay.Refuse(status, format, args...)}
+func refusePromise(status int, format string, args ...any) devicerelay.Reply {
+	return devicerelay.Reply{Refusal: devicerelay.Refuse(status, format, args...)}
 }
 
 var invalidPromiseReply = refusePromise(http.StatusForbidden,
 	"the promise is not signed with the key that opened the channel; close the channel and open a new one")
 
-func (s *seller) handleRelayRequest(ctx context.Context, q *relay.Request) relay.Reply {
+func (s *seller) handleRelayRequest(ctx context.Context, q *devicerelay.Request) devicerelay.Reply {
 	p, err := market.DecodePromise(q.Promise)
 	switch {
 	case err != nil || len(q.PayerKey) != len(market.Key{}),
@@ -46,14 +46,14 @@ func (s *seller) handleRelayRequest(ctx context.Context, q *relay.Request) relay
 		return refusePromise(http.StatusUnprocessableEntity, "the promise of %d exceeds the deposit, %d", p.Cum, q.Deposit)
 	}
 	if refusal := s.confirmTerms(ctx, p, q); refusal != nil {
-		return relay.Reply{Refusal: refusal}
+		return devicerelay.Reply{Refusal: refusal}
 	}
 	return s.accept(ctx, p, q.Close)
 }
 
 // accept handles a payer's request to buy a reading or to close the channel. The caller must have verified the
 // promise's signature and channel.
-func (s *seller) accept(ctx context.Context, p market.Promise, closing bool) relay.Reply {
+func (s *seller) accept(ctx context.Context, p market.Promise, closing bool) devicerelay.Reply {
 	defer s.evictUnused(p.Channel)
 	switch {
 	case closing:
@@ -64,13 +64,13 @@ func (s *seller) accept(ctx context.Context, p market.Promise, closing bool) rel
 	return s.sell(ctx, p)
 }
 
-func (c *sellerChannel) reply(sold bool) relay.Reply {
-	return relay.Reply{Sold: sold, Promise: c.Append(nil), Count: c.Count, Time: c.Time, Value: c.Value}
+func (c *sellerChannel) reply(sold bool) devicerelay.Reply {
+	return devicerelay.Reply{Sold: sold, Promise: c.Append(nil), Count: c.Count, Time: c.Time, Value: c.Value}
 }
 
 // sell exchanges a verified promise for a reading that has not been sold through this channel yet. It stores the
 // promise before it releases the reading, and discards the promise if no reading arrives.
-func (s *seller) sell(ctx context.Context, p market.Promise) relay.Reply {
+func (s *seller) sell(ctx context.Context, p market.Promise) devicerelay.Reply {
 	self, _ := s.ledgerView.Self(ctx) // confirmTerms has read the record
 	s.mu.Lock()
 	defer s.mu.Unlock()

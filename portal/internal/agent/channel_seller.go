@@ -18,10 +18,10 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 	"github.com/edgebft/edgebft/portal/internal/lastseen"
 	"github.com/edgebft/edgebft/portal/internal/paywall"
-	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -198,14 +198,14 @@ func (s *seller) serveRelay(ctx context.Context) error {
 	url := s.client.URL()
 	ctx, stop := s.client.Watch(ctx, url)
 	defer stop()
-	o := relay.Offer{Device: s.id, Price: s.ReadingPrice, Calls: s.Upstream != ""}
+	o := devicerelay.Offer{Device: s.id, Price: s.ReadingPrice, Calls: s.Upstream != ""}
 	onLogin := func() { s.loggedInAtRelay.Set() }
-	return relay.Sell(ctx, url, s.Key, o, onLogin, func(ctx context.Context, q *relay.Request) relay.Reply {
+	return devicerelay.Sell(ctx, url, s.Key, o, onLogin, func(ctx context.Context, q *devicerelay.Request) devicerelay.Reply {
 		if q.Tunnel == "" {
 			return s.handleRelayRequest(ctx, q)
 		}
 		s.acceptTunnel(ctx, url, q.Tunnel)
-		return relay.Reply{}
+		return devicerelay.Reply{}
 	})
 }
 

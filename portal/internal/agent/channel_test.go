@@ -22,8 +22,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/api"
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
-	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -31,7 +31,7 @@ import (
 // channelFixture is a portal on loopback with a payer (account 1) and a device (account 2) that charges 3 per reading.
 type channelFixture struct {
 	t      testing.TB
-	relay  relay.Relay
+	relay  devicerelay.Relay
 	device Device
 	seller *seller
 	stop   func()
@@ -229,12 +229,12 @@ func TestSellerRefusesInvalidPromises(t *testing.T) {
 		{1, 6, msPerHour, "no new reading"},
 	} {
 		p := market.SignPromise(f.seller.scheme, [32]byte{c.signer}, 7, channel.ID, c.cum)
-		q := relay.Request{Promise: p.Append(nil), PayerKey: key[:], Deposit: 100, SettleMS: c.settle}
+		q := devicerelay.Request{Promise: p.Append(nil), PayerKey: key[:], Deposit: 100, SettleMS: c.settle}
 		r := f.seller.handleRelayRequest(expired, &q)
-		require.Equal(t, relay.Reply{Refusal: r.Refusal}, r)
+		require.Equal(t, devicerelay.Reply{Refusal: r.Refusal}, r)
 		require.ErrorContains(t, r.Refusal, c.want)
 	}
-	err := relay.Sell(t.Context(), f.device.Portal, [32]byte{3}, relay.Offer{Device: f.id(), Price: 1}, nil, nil)
+	err := devicerelay.Sell(t.Context(), f.device.Portal, [32]byte{3}, devicerelay.Offer{Device: f.id(), Price: 1}, nil, nil)
 	require.ErrorContains(t, err, "the device's signature")
 	f.buy(channel, 6)
 }

@@ -17,9 +17,9 @@ import (
 
 	"github.com/edgebft/edgebft/internal/base/httpserver"
 	"github.com/edgebft/edgebft/internal/base/netaddr"
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 	"github.com/edgebft/edgebft/portal/internal/paywall"
-	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -177,7 +177,7 @@ func (s *seller) acceptTunnel(ctx context.Context, portal, token string) {
 	ctx, cancel := context.WithTimeout(ctx, readingWaitTimeout)
 	defer cancel()
 	if s.Upstream != "" && s.tunnelLimiter.Wait(ctx) == nil {
-		if c, err := relay.AcceptTunnel(ctx, portal, token); err == nil { // on failure, the portal rejects the payer
+		if c, err := devicerelay.AcceptTunnel(ctx, portal, token); err == nil { // on failure, the portal rejects the payer
 			s.tunnels.Add(ctx, c)
 		}
 	}

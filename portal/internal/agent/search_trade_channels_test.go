@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/portal/client"
-	"github.com/edgebft/edgebft/portal/internal/relay"
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -35,7 +35,7 @@ func playChannelSeller(r *tradeRound) {
 	if r.IntN(2) == 0 {
 		d.Owner = new(r.keys[owner])
 	}
-	payments, requests := map[market.ID]*tradePayment{}, make(chan *relay.Request, 16)
+	payments, requests := map[market.ID]*tradePayment{}, make(chan *devicerelay.Request, 16)
 	open := func() {
 		payer := r.drawOpponent()
 		p := &market.ChannelOpen{
@@ -77,7 +77,7 @@ func playChannelSeller(r *tradeRound) {
 		p := market.SignPromise(r.scheme.AppScheme, signer, tradeChain, id,
 			r.drawNumber(0, x.promisedTotal+price, x.promisedTotal+price))
 		select {
-		case requests <- &relay.Request{
+		case requests <- &devicerelay.Request{
 			Promise: p.Append(nil), PayerKey: c.PayerKey[:], Deposit: c.Deposit, SettleMS: c.SettleMS, Close: r.IntN(12) == 0,
 		}:
 		default:
@@ -87,7 +87,7 @@ func playChannelSeller(r *tradeRound) {
 	serve := func(ctx context.Context, s *seller) {
 		defer s.file.close()
 		for claims := time.Tick(claimInterval); ctx.Err() == nil; {
-			var sale relay.Reply
+			var sale devicerelay.Reply
 			select {
 			case q := <-requests:
 				s.offerReading(1)

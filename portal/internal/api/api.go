@@ -27,13 +27,13 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/edgebft/edgebft/internal/server/followhost"
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/portal/internal/exchange"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/monitor"
 	"github.com/edgebft/edgebft/portal/internal/nickname"
 	"github.com/edgebft/edgebft/portal/internal/order"
 	"github.com/edgebft/edgebft/portal/internal/plain"
-	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/portal/internal/thing"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -75,7 +75,7 @@ type Options struct {
 	// Live provides the broker's readings and camera frames to HTTP clients.
 	Live *Live
 	// Relay connects payers to devices that sell single readings.
-	Relay *relay.Relay
+	Relay *devicerelay.Relay
 	// LastHeard returns the time at which the broker last received a message from a device, and the time at which the
 	// broker's records begin. The first time is zero if no message is recorded. LastHeard is nil if the portal has no
 	// broker.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/plain"
-	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -50,7 +50,7 @@ type readingSale struct {
 }
 
 func (s *server) addPromiseRoutes() {
-	s.options.Relay = cmp.Or(s.options.Relay, new(relay.Relay))
+	s.options.Relay = cmp.Or(s.options.Relay, new(devicerelay.Relay))
 	s.mux.HandleFunc("GET /v1/devices/{device}/seller", s.serveSellerConnection)
 	registerGet(s, "readingOffer", "/v1/devices/{device}/offer", "Get a device's price for single readings", func(in *struct {
 		Device object `path:"device"`
@@ -110,7 +110,7 @@ func (s *server) serveSellerConnection(w http.ResponseWriter, r *http.Request) {
 
 // connectedSeller returns the connected device that has the given account as its own account, or nil. If the device
 // logged in with a key that has since been replaced, connectedSeller closes the connection and returns nil.
-func (s *server) connectedSeller(account uint64) *relay.Seller {
+func (s *server) connectedSeller(account uint64) *devicerelay.Seller {
 	if seller := s.options.Relay.Seller(account); seller != nil {
 		if key, _, _ := s.deviceAccount(seller.Device); seller.Authorize(key) {
 			return seller
@@ -142,7 +142,7 @@ func (s *server) readingOffer(device market.ID) (x readingOffer, err error) {
 	}
 	x.Payee, x.Price, x.Owner = account, seller.Price, s.payeeOwner(device)
 	s.ledger.View(func(v *ledger.View) {
-		x.SettleMS = max(v.Param(market.ChannelSettleMS), v.Param(market.SMin), uint64(relay.MinSettle.Milliseconds()))
+		x.SettleMS = max(v.Param(market.ChannelSettleMS), v.Param(market.SMin), uint64(devicerelay.MinSettle.Milliseconds()))
 	})
 	return x, nil
 }
@@ -193,7 +193,7 @@ func (s *server) relayPromise(ctx context.Context, in *promiseRequest, closing b
 			Status: http.StatusConflict, Detail: "the channel pays a former owner of the device; close it and open a new one",
 		}
 	}
-	r := seller.Call(ctx, &relay.Request{
+	r := seller.Call(ctx, &devicerelay.Request{
 		Promise: p.Append(nil), PayerKey: c.PayerKey[:], Deposit: c.Deposit, SettleMS: c.SettleMS, Close: closing,
 	})
 	if x := r.Refusal; x != nil && x.Status >= http.StatusBadRequest && x.Status <= http.StatusServiceUnavailable {
@@ -209,7 +209,7 @@ func (s *server) relayPromise(ctx context.Context, in *promiseRequest, closing b
 		paid = now
 		s.readLimits.refund(clientAddress(ctx), now)
 	}
-	s.options.Relay.Record(p.Channel, relay.Payment{Count: r.Count, Cum: best.Cum, Time: paid})
+	s.options.Relay.Record(p.Channel, devicerelay.Payment{Count: r.Count, Cum: best.Cum, Time: paid})
 	return &bodyResponse[readingSale]{readingSale{
 		best.Cum, best.Sig, seller.Device, seller.Price, r.Count, strconv.FormatFloat(r.Value, 'f', -1, 64), r.Time,
 	}}, nil

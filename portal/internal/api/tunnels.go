@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/edgebft/edgebft/portal/internal/relay"
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 )
 
 const maxTunnelsPerAddress = 64
@@ -18,7 +18,7 @@ func (s *server) addTunnelRoutes() {
 	})
 }
 
-func writeRefusal(w http.ResponseWriter, r *relay.Refusal) {
+func writeRefusal(w http.ResponseWriter, r *devicerelay.Refusal) {
 	if r != nil {
 		writeProblem(w, &problem{Status: r.Status, Detail: r.Detail})
 	}

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/edgebft/edgebft/portal/internal/relay"
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -67,7 +67,7 @@ func (l *Link) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	}
 	for _, portal := range l.portals {
 		c, err := l.handshake(ctx, portal, tunnelTimeout, func(ctx context.Context) (net.Conn, error) {
-			return relay.DialTunnel(ctx, portal, market.ID(l.Device))
+			return devicerelay.DialTunnel(ctx, portal, market.ID(l.Device))
 		})
 		if err == nil {
 			return c, nil

@@ -13,8 +13,8 @@ import (
 
 	"github.com/edgebft/edgebft/internal/base/httpserver"
 	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/portal/internal/direct"
-	"github.com/edgebft/edgebft/portal/internal/relay"
 )
 
 // Self holds the device's own ledger records.
@@ -265,7 +265,7 @@ func (v *View) CheckPeriod(ctx context.Context, settleMS uint64) error {
 
 func (s Self) checkSettlePeriod(settleMS uint64) error {
 	const format = "the settlement period is %d ms; open a channel with at %s %d"
-	switch shortest := uint64(relay.MinSettle.Milliseconds()); {
+	switch shortest := uint64(devicerelay.MinSettle.Milliseconds()); {
 	case settleMS < shortest:
 		return direct.BadPeriod.With(format, settleMS, "least", shortest)
 	case settleMS > s.MaxSettleMS:

@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
-	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -36,20 +36,20 @@ func newCallsFixture(t *testing.T, l direct.Listing) (*fixture, market.ID) {
 	hash, err := f.store.Put(description, f.now, nil)
 	require.NoError(t, err)
 	f.do(owner, &market.DeviceDescribe{Device: id, TDHash: hash})
-	key, offer := f.scheme.Public(seed), relay.Offer{Device: id, Calls: true}
+	key, offer := f.scheme.Public(seed), devicerelay.Offer{Device: id, Calls: true}
 	f.do(1, &market.AccountOpen{Key: key, Scheme: market.SchemeEd25519},
 		market.Signer{Role: market.RoleNewKey, Seed: seed})
 	f.Ledger.View(func(v *ledger.View) { offer.Payee = v.State.AccountOf(key) })
 	f.do(buyer, &market.ChannelOpen{Payee: offer.Payee, Deposit: 100, SettleMS: 48 * hour})
 
 	o := &f.Handler.(*server).options
-	o.Relay, o.LastHeard = new(relay.Relay), func(market.ID) (_, _ time.Time) { return time.Time{}, origin }
+	o.Relay, o.LastHeard = new(devicerelay.Relay), func(market.ID) (_, _ time.Time) { return time.Time{}, origin }
 	portal := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		o.Relay.Serve(w, r, id, key, offer.Payee)
 	}))
 	t.Cleanup(portal.Close)
 	login := make(chan error, 2)
-	go func() { login <- relay.Sell(t.Context(), portal.URL, seed, offer, func() { login <- nil }, nil) }()
+	go func() { login <- devicerelay.Sell(t.Context(), portal.URL, seed, offer, func() { login <- nil }, nil) }()
 	require.NoError(t, <-login)
 	return f, id
 }

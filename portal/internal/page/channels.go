@@ -9,9 +9,9 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/plain"
-	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -26,7 +26,7 @@ type channelsView struct {
 }
 
 type readingOffer struct {
-	relay.Offer
+	devicerelay.Offer
 	Title string
 }
 
@@ -40,7 +40,7 @@ type channelCard struct {
 	// CallPrices summarises the seller's current prices. It is empty unless the channel can pay only for calls.
 	CallPrices string
 	// Promises holds the channel's latest payment promises that passed through this portal, newest first.
-	Promises []relay.Payment
+	Promises []devicerelay.Payment
 	// Steps lists the changes to the channel's ledger record.
 	Steps []channelStep
 }
@@ -52,7 +52,7 @@ type channelStep struct {
 
 func (s *server) serveChannels(w http.ResponseWriter, r *http.Request) {
 	x := channelsView{sectorPageContext: &sectorPageContext{Path: r.URL.Path, query: r.URL.Query()}}
-	devices := cmp.Or(s.options.Relay, new(relay.Relay))
+	devices := cmp.Or(s.options.Relay, new(devicerelay.Relay))
 	offers, traffic := devices.Offers(), devices.Traffic()
 	events := s.ledger.Recent(1000, func(e *ledger.Event) bool {
 		return e.Type == ledger.ChannelOpened || e.Type == ledger.ChannelSettling || e.Type == ledger.ChannelClosed
@@ -69,16 +69,16 @@ func (s *server) serveChannels(w http.ResponseWriter, r *http.Request) {
 		if missing = s.parseScope(v, x.sectorPageContext); missing != "" {
 			return
 		}
-		offers = slices.DeleteFunc(offers, func(o relay.Offer) bool {
+		offers = slices.DeleteFunc(offers, func(o devicerelay.Offer) bool {
 			d, _ := v.Device(o.Device)
 			return d.Revoked
 		})
-		calls := slices.DeleteFunc(slices.Clone(offers), func(o relay.Offer) bool { return !o.Calls })
-		x.Calls = paginate(x.sectorPageContext, "calls", calls, nil, func(o relay.Offer) callOffer {
+		calls := slices.DeleteFunc(slices.Clone(offers), func(o devicerelay.Offer) bool { return !o.Calls })
+		x.Calls = paginate(x.sectorPageContext, "calls", calls, nil, func(o devicerelay.Offer) callOffer {
 			return s.callOffer(v, r, o.Device, maxRoutesInSummary)
 		})
-		offers = slices.DeleteFunc(offers, func(o relay.Offer) bool { return o.Price == 0 })
-		x.Offers = paginate(x.sectorPageContext, "offers", offers, nil, func(o relay.Offer) readingOffer {
+		offers = slices.DeleteFunc(offers, func(o devicerelay.Offer) bool { return o.Price == 0 })
+		x.Offers = paginate(x.sectorPageContext, "offers", offers, nil, func(o devicerelay.Offer) readingOffer {
 			return readingOffer{o, s.titledDevice(v, o.Device).Title}
 		})
 		ids := v.Channels[x.Account]
@@ -110,8 +110,8 @@ func latestChannels(v *ledger.View, active map[market.ID]int64) []market.ID {
 	return slices.SortedFunc(slices.Values(ids[:min(len(ids), maxRecentChannels)]), byID)
 }
 
-func (s *server) channelCard(v *ledger.View, id market.ID, t relay.Traffic, events []ledger.Event) *channelCard {
-	c := &channelCard{ID: id, Promises: slices.DeleteFunc(t[:], func(p relay.Payment) bool { return p.Cum == 0 })}
+func (s *server) channelCard(v *ledger.View, id market.ID, t devicerelay.Traffic, events []ledger.Event) *channelCard {
+	c := &channelCard{ID: id, Promises: slices.DeleteFunc(t[:], func(p devicerelay.Payment) bool { return p.Cum == 0 })}
 	c.Channel, _ = v.Channel(id)
 	c.Status = plain.Name(c.State)
 	payee, _ := v.Account(c.Payee)

@@ -25,10 +25,10 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/app/federation/fedapi"
+	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/monitor"
-	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
@@ -75,7 +75,7 @@ type Options struct {
 	// broker.
 	Means func(market.ID) []feed.Mean
 	// Relay provides the connected devices' offers, and the latest payment promises of each payment channel.
-	Relay *relay.Relay
+	Relay *devicerelay.Relay
 	// Certificates returns the TLS certificates that this portal depends on.
 	Certificates func() []Certificate
 	// Origin returns the wall-clock time from which ledger time is counted. It defaults to the Unix epoch.

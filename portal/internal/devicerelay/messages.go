@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package relay carries signed payment promises from payers to devices, and carries the purchased readings back.
+// Package devicerelay carries signed payment promises from payers to devices, and carries the purchased readings back.
 //
 // A device keeps one outgoing WebSocket connection to its portal, so it needs no open port and browsers can reach it.
 // The portal (Relay) adds the channel's ledger record to each promise. The device (Sell) verifies and stores the
 // promise. The portal stores nothing that either party needs after a restart. For paid calls, the portal forwards an
 // encrypted tunnel.
-package relay
+package devicerelay
 
 import (
 	"encoding/binary"
