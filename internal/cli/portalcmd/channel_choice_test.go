@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cli
+package portalcmd
 
 import (
 	"fmt"
@@ -22,7 +22,7 @@ func TestBestChannelIsTheOneWithAPrice(t *testing.T) {
 		t.Cleanup(server.Close)
 		payer, err := client.New(server.URL).Account(t.Context(), [32]byte{})
 		require.NoError(t, err)
-		ch, err := bestChannelTo(t.Context(), payer, 2, 0)
+		ch, err := BestChannelTo(t.Context(), payer, 2, 0)
 		require.NoError(t, err)
 		require.EqualValues(t, 2, ch.MaxPrice, prices)
 	}
