@@ -201,11 +201,13 @@ func readVersionFile(image string) (*uint32, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, command.UsageError{fmt.Errorf("cannot read the running version: %w; pass it as --installed", err)}
+		return nil, command.UsageError{Err: fmt.Errorf("cannot read the running version: %w; pass it as --installed", err)}
 	}
 	version, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 32)
 	if err != nil {
-		return nil, command.UsageError{fmt.Errorf("%s holds no version number: pass the running version as --installed", path)}
+		return nil, command.UsageError{
+			Err: fmt.Errorf("%s holds no version number: pass the running version as --installed", path),
+		}
 	}
 	return new(uint32(version)), nil
 }

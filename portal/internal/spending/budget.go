@@ -21,6 +21,8 @@ const (
 	checkpointName = "limits.json"
 	// reserveDivisor sets the largest share of the daily limit that a checkpoint reserves, and a reboot forfeits.
 	reserveDivisor = 16
+	// checkInterval is how often a busy payer looks for a deleted checkpoint. Looking in each call would slow it down.
+	checkInterval = time.Second
 )
 
 var errLimitsLost = errors.New("the stored limits are corrupt")
@@ -36,6 +38,7 @@ type Budget struct {
 	sinceBoot func() bootclock.Time
 	boot      string
 	inherited Allowance // from ReadOnly
+	checkedAt time.Time // when the checkpoint's file was last looked for
 	// promised is the amount that this Budget has added. A checkpoint reserves at most as much again, so a program that
 	// makes one call reserves nothing.
 	promised uint64
@@ -113,8 +116,11 @@ func (b *Budget) load() (a, checkpoint Allowance, err error) {
 	a, checkpoint = b.record.Value, b.record.Value
 	if b.record.condition != intact || a.Boot != b.boot {
 		a, checkpoint, err = restore(b.Dir, &b.record, b.boot)
-	} else if !b.Dir.hasCheckpoint() {
-		checkpoint = Allowance{} // store recreates the file
+	} else if time.Since(b.checkedAt) >= checkInterval {
+		b.checkedAt = time.Now()
+		if !b.Dir.hasCheckpoint() {
+			checkpoint = Allowance{} // store recreates the file
+		}
 	}
 	switch {
 	case b.inherited.Day != "" && a.Day == "":

@@ -163,7 +163,7 @@ func TestDeletedCheckpointIsRecreated(t *testing.T) {
 		take(t, b, 40)
 		for _, name := range []string{checkpointName, budgetName} {
 			require.NoError(t, os.Remove(b.Dir.path(name)))
-			a := current(t, b)
+			a := current(t, budgetInBoot(b.Dir, "first"))
 			require.Equal(t, testLimits, a.Limits, name)
 			require.GreaterOrEqual(t, a.Promised, uint64(40), name)
 		}
