@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/lab"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -84,7 +85,7 @@ func (v *validatorControl) setRunning(ctx context.Context, id int, running bool)
 	i := slices.IndexFunc(list, func(s deploy.Status) bool { return s.Replica == id })
 	switch {
 	case i < 0:
-		return fmt.Errorf("the cluster has no validator %d", id)
+		return exit.Errorf(exit.Usage, "the cluster has no validator %d", id)
 	case running:
 		daemon, err := deploy.DaemonOf(v.catalog)
 		if err == nil {
@@ -115,7 +116,7 @@ func checkValidatorMayStop(list []deploy.Status, id, f int) error {
 		}
 	}
 	if unavailable > f {
-		return fmt.Errorf("stopping validator %d would leave %d unavailable, and the cluster tolerates %d; "+
+		return exit.Errorf(exit.Usage, "stopping validator %d would leave %d unavailable, and the cluster tolerates %d; "+
 			"restart the others and wait until they are ready", id, unavailable, f)
 	}
 	return nil

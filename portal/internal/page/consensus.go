@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/portal/internal/monitor"
 )
 
@@ -78,9 +79,14 @@ func (s *server) setValidatorHandler(running bool) http.HandlerFunc {
 			http.Error(w, fmt.Sprintf("%q is not a valid validator number", r.PathValue("id")), http.StatusBadRequest)
 			return
 		}
-		if err := s.options.SetValidator(r.Context(), id, running); err != nil {
+		err = s.options.SetValidator(r.Context(), id, running)
+		if exit.Code(err) == exit.Usage { // a refusal, whose text is meant for the visitor
+			http.Error(w, err.Error(), http.StatusConflict)
+			return
+		}
+		if err != nil {
 			s.options.Log.Warn("cannot stop or restart a validator", "validator", id, "error", err)
-			text := "validator %d was not stopped. Restart the others, and wait until they are ready."
+			text := "validator %d was not stopped."
 			if running {
 				text = "validator %d did not restart."
 			}
