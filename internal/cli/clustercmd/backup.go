@@ -34,7 +34,8 @@ FILE, without downtime. A marketplace's backup also has its portals' device desc
 It has no other private keys: to rebuild the same cluster, also keep ca.key and each node's "seed".`,
 		Example: "  edgebft cluster backup edge edge-$(date +%F).backup",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if o.Dir, o.File = command.DefaultClusterDir, args[len(args)-1]; len(args) > 1 {
+			o.Dir, o.File = command.DefaultClusterDir, args[len(args)-1]
+			if len(args) > 1 {
 				o.Dir = args[0]
 			}
 			return lab.ClusterBackup(cmd.Context(), c.LabIO(), o)

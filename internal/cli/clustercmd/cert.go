@@ -13,7 +13,8 @@ import (
 func certCommand(c *command.Env) *cobra.Command {
 	o := lab.CertOptions{SSH: new(remote.Options)}
 	dir := func(args []string) {
-		if o.Dir = command.DefaultClusterDir; len(args) > 0 {
+		o.Dir = command.DefaultClusterDir
+		if len(args) > 0 {
 			o.Dir = args[0]
 		}
 	}

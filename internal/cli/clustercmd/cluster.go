@@ -20,7 +20,8 @@ SSH. DIR defaults to ` + command.DefaultClusterDir + ".",
 		Example: "  edgebft cluster up --protocol pbft --f 1\n  edgebft load --workload market --duration 30s\n  edgebft cluster fault kill 0\n  edgebft cluster down --purge",
 	}
 	dir := func(args []string) {
-		if o.Dir = command.DefaultClusterDir; len(args) > 0 {
+		o.Dir = command.DefaultClusterDir
+		if len(args) > 0 {
 			o.Dir = args[0]
 		}
 	}

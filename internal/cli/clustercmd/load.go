@@ -21,7 +21,8 @@ when the cluster is created. To use --rate with the market workload, create the 
 	set := command.AddScenarioFlags(cmd)
 	cmd.Flags().StringVar(&o.Results, "results", "results", "results directory")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if o.Dir = command.DefaultClusterDir; len(args) > 0 {
+		o.Dir = command.DefaultClusterDir
+		if len(args) > 0 {
 			o.Dir = args[0]
 		}
 		o.Set = set()

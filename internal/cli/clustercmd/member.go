@@ -15,7 +15,8 @@ import (
 
 // parseMemberArgs reads [DIR] REPLICA... into the options.
 func parseMemberArgs(o *lab.MemberOptions, args []string) error {
-	if o.Dir = command.DefaultClusterDir; len(args) > 0 {
+	o.Dir = command.DefaultClusterDir
+	if len(args) > 0 {
 		if _, err := strconv.Atoi(args[0]); err != nil {
 			o.Dir, args = args[0], args[1:]
 		}

@@ -22,7 +22,8 @@ func watchCommand(c *command.Env) *cobra.Command {
 space and warnings. With --json, prints one object per line.`,
 		Example: "  edgebft cluster watch\n  edgebft cluster watch edge --interval 1m --json",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if o.Dir = command.DefaultClusterDir; len(args) > 0 {
+			o.Dir = command.DefaultClusterDir
+			if len(args) > 0 {
 				o.Dir = args[0]
 			}
 			o.Redraw = command.IsInteractive(os.Stdout)

@@ -57,7 +57,8 @@ shipping document, which you got from your seller and keep in the directory of -
 			t.Payees = append(t.Payees, uint64(number))
 		}
 		r := &parcelReport{c: c, streamsJSON: stream}
-		if t.OnEvent = r.add; !c.JSON {
+		t.OnEvent = r.add
+		if !c.JSON {
 			t.Told = c.PrintLine
 		}
 		return r
