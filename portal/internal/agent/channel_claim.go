@@ -119,7 +119,8 @@ func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel,
 	// payment for that call.
 	if c.activeCall != nil || s.channels[id] != c {
 		defer s.mu.Unlock()
-		if c.closing = c.closing || r.State != "open"; c.closing && c.activeCall != nil {
+		c.closing = c.closing || r.State != "open"
+		if c.closing && c.activeCall != nil {
 			c.activeCall.interrupt()
 		}
 		return nil
@@ -220,6 +221,12 @@ func (s *seller) closeOnRequest(ctx context.Context, p market.Promise) devicerel
 
 func (s *seller) claim(ctx context.Context, p market.Promise) error {
 	markClosed(s.Promises, p.Channel, s.log)
+	select {
+	case s.claimSemaphore <- struct{}{}:
+		defer func() { <-s.claimSemaphore }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	claimed, err := s.redeem(ctx, s.client, p)
 	if claimed {
 		s.log.Info("claimed", "channel", fmt.Sprintf("%x", p.Channel), "tokens", p.Cum)

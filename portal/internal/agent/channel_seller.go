@@ -53,6 +53,8 @@ type seller struct {
 	// closeSemaphore serialises the claims that payers trigger by closing their channels. The device's own periodic
 	// claims then queue behind at most one such request.
 	closeSemaphore chan struct{}
+	// claimSemaphore makes reading a channel and claiming it one step, so that no two claims pay a fee for one promise.
+	claimSemaphore chan struct{}
 
 	mu             sync.Mutex
 	file           *promiseFile
@@ -89,7 +91,8 @@ func openSeller(d *Device) (s *seller, err error) {
 	s = &seller{
 		Device: d, client: client.New(d.Portal), scheme: auth.RealApp(), log: loggerOrDiscard(d.Logger),
 		channels: make(map[market.ID]*sellerChannel), readingArrived: make(chan struct{}),
-		closeSemaphore: make(chan struct{}, 1), feeWarning: rate.Sometimes{Interval: time.Minute},
+		closeSemaphore: make(chan struct{}, 1), claimSemaphore: make(chan struct{}, 1),
+		feeWarning: rate.Sometimes{Interval: time.Minute},
 		tunnels: paywall.NewTunnels(), tunnelLimiter: rate.NewLimiter(tunnelsPerSecond, tunnelsPerSecond),
 	}
 	if d.Owner != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -70,6 +71,25 @@ func TestChannelEndsWithTheSaleOfItsDevice(t *testing.T) {
 	claims := ChannelClaims{User: User{f.device.Portal, [32]byte{3}}, Promises: f.device.Promises}
 	require.NoError(t, claims.Run(t.Context()))
 	require.Equal(t, "closed 3", f.outcome(c))
+}
+
+// A payer's request to close a channel can coincide with the device's periodic claims.
+func TestConcurrentClaimsPayOneFee(t *testing.T) {
+	t.Parallel()
+	f := newChannelFixture(t)
+	c := f.open(100)
+	f.buy(c, 3)
+	f.seller.mu.Lock()
+	promise := f.seller.channels[c.ID].Promise
+	f.seller.mu.Unlock()
+	var claims errgroup.Group
+	for range 8 {
+		claims.Go(func() error { return f.seller.claim(t.Context(), promise) })
+	}
+	require.NoError(t, claims.Wait())
+	var owner struct{ Nonce string }
+	require.NoError(t, getWithRetry(t.Context(), f.seller.client, "/v1/accounts/3", &owner))
+	require.Equal(t, "1", owner.Nonce)
 }
 
 func TestResumedChannelKeepsTheOpeningPrice(t *testing.T) {
