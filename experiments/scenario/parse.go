@@ -40,6 +40,7 @@ var displacedKeys = [][2]string{
 	{"portals=", "gateways.count"},
 	{"portals=0", "gateways"},
 	{"gateways=", "portals"},
+	{"gateways=", "portal"},
 	{"interval=", "workload.rate"},
 	{"interval=", "workload.kind"},
 	{"workload.rate=", "interval"},
@@ -61,7 +62,7 @@ var displacedKeys = [][2]string{
 
 // Displaced returns the keys that an override of the form key=value removes, because they would contradict it.
 func Displaced(override string) []string {
-	var keys []string
+	keys := displacedPortalKeys(override)
 	for _, x := range displacedKeys {
 		if strings.HasPrefix(override, x[0]) {
 			keys = append(keys, x[1])
@@ -85,6 +86,9 @@ func FromDocument(doc *strict.Document, overrides ...string) (*Scenario, error) 
 		return nil, err
 	}
 	if err := expandShorthand(doc, "devices", "clients", "1000"); err != nil {
+		return nil, err
+	}
+	if err := expandPortalSection(doc); err != nil {
 		return nil, err
 	}
 	if doc.Has(edge.Name) {

@@ -57,7 +57,7 @@ type Scenario struct {
 	Portals  int             `key:"portals" later:"1" min:"0" max:"64" doc:"number of portals, on the boards of replicas 0, 1, and so on; devices use the first and fail over to the next; with 0 or if left out, they are direct clients"`
 	Interval strict.Duration `key:"interval" later:"1" min:"1000000" max:"3600000000000000" doc:"mean time between two transactions of one device, with Poisson arrivals by default; replaces workload.rate"`
 
-	Gateways *Gateways `key:"gateways" later:"1" doc:"gateways between the clients (devices) and the replicas; {} uses the defaults; none if left out"`
+	Gateways *Gateways `key:"gateways" later:"1" doc:"device gateways between the clients (devices) and the replicas; {} uses the defaults; none if left out"`
 
 	Gossip *Gossip `key:"gossip" later:"1" doc:"dissemination to members outside the committee; {} uses the defaults; none if left out"`
 
@@ -330,7 +330,7 @@ func Default() *Scenario {
 }
 
 // Shorthands implements strict.Shorthands.
-func (*Scenario) Shorthands() []string { return []string{"duration", "devices"} }
+func (*Scenario) Shorthands() []string { return []string{"duration", "devices", "portal"} }
 
 // Document returns the document that the scenario was read from, for error positions; nil if it was built by a
 // program.
@@ -345,5 +345,6 @@ func JSONSchema() map[string]any {
 	schema["properties"].(map[string]any)["devices"] = map[string]any{
 		"type": "integer", "description": "number of devices; another name for clients",
 	}
+	schema["properties"].(map[string]any)["portal"] = portalSchema()
 	return schema
 }

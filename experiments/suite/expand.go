@@ -138,6 +138,11 @@ func setScenarioKey(doc *strict.Document, key string, v *strict.Value) error {
 	if other, ok := keyAliases[key]; ok {
 		doc.Delete(other)
 	}
+	if isNestedIn(key, "portal") || isNestedIn(key, "gateways") {
+		for _, other := range scenario.Displaced(key + "=") {
+			doc.Delete(other)
+		}
+	}
 	return doc.SetNode(key, v.Node, "")
 }
 

@@ -139,8 +139,11 @@ func isNestedIn(path, parent string) bool {
 
 // replaces reports whether the override supersedes the suite's own value at path.
 func (o *override) replaces(path string) bool {
+	isInDisplaced := func(section string) bool {
+		return slices.Contains(o.displacedKeys, section) && isNestedIn(path, section)
+	}
 	return path == o.key || isNestedIn(path, o.key) || slices.Contains(o.displacedKeys, path) ||
-		slices.Contains(o.displacedKeys, "gateways") && isNestedIn(path, "gateways")
+		isInDisplaced("gateways") || isInDisplaced("portal")
 }
 
 // apply applies the override to the suite's base scenario, matrix and runs.

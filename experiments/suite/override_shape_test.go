@@ -10,6 +10,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
@@ -42,5 +43,79 @@ runs:
 			got = append(got, result.ShapeOf(c.Scenario).Entry)
 		}
 		require.Equal(t, want, strings.Join(got, " "), assignments)
+	}
+}
+
+// The section "portal" and the released keys under "gateways" describe the same cell.
+func TestPortalSection(t *testing.T) {
+	id := func(text string, overrides ...string) (string, error) {
+		s, err := scenario.Parse("s.yaml", []byte("protocol: chain\n"+text), overrides...)
+		if err != nil {
+			return "", err
+		}
+		if err := s.Resolve(run.Catalog()); err != nil {
+			return "", err
+		}
+		return s.ID(), nil
+	}
+	const savs = "\nworkload: {app: savs}"
+	for _, c := range []struct{ text, override, same, err string }{
+		{
+			text: "portals: 2\nportal: {place: own, batch: 7, delay: 5ms, timeout: 9s}",
+			same: "portals: 2\ngateways: {place: own, batch: 7, delay: 5ms, patience: 9s}",
+		},
+		{text: "portal: {}", same: "portals: 1"},
+		{override: "portal.batch=7", same: "portals: 1\ngateways: {batch: 7}"},
+		{text: "portal: {batch: 7}", override: "portals=0", same: ""},
+		{text: "portal: {batch: 7}", override: "gateways={count: 2}", same: "gateways: {count: 2}"},
+		{text: "portal: {batch: 7}", override: "gateways.batch=8", same: "portal: {batch: 8}"},
+		{text: "portals: 1\ngateways: {patience: 7s}", override: "portal.timeout=8s", same: "portal: {timeout: 8s}"},
+		{text: "gateways: {mode: portal}\nportal: {batch: 7}" + savs, same: "gateways: {mode: portal, batch: 7}" + savs},
+		{text: "portal: {bacth: 7}", err: `s.yaml:2:10: portal.bacth: unknown key "bacth"; did you mean "batch"?`},
+		{text: "portal: {batch: 0}", err: "portal.batch"},
+		{text: "portal: 2", err: "a mapping (key: value) is needed"},
+		{text: "portal: {batch: 7}\ngateways: {count: 1}", err: "the scenario has device gateways"},
+		{text: "portals: 1\nportal: {batch: 7}\ngateways: {batch: 8}", err: "give one of the two"},
+	} {
+		var overrides []string
+		if c.override != "" {
+			overrides = append(overrides, c.override)
+		}
+		got, err := id(c.text, overrides...)
+		if c.err != "" {
+			require.ErrorContains(t, err, c.err, c.text)
+			continue
+		}
+		require.NoError(t, err, c.text)
+		want, err := id(c.same)
+		require.NoError(t, err, c.same)
+		require.Equal(t, want, got, "%s with %s", c.text, c.override)
+	}
+}
+
+// A suite's runs and the command line may use either name of a portal's key.
+func TestLastNameOfAPortalKeyWins(t *testing.T) {
+	s, err := suite.Parse("s.yaml", []byte(`
+suite: s
+base: {protocol: chain, portal: {batch: 2}}
+matrix: {seed: [1]}
+runs:
+  - {name: old, set: {seed: 2, gateways.batch: 3}}
+  - {name: new, set: {seed: 3, portal.batch: 4}}
+`), "")
+	require.NoError(t, err)
+	for assignment, want := range map[string][]int{
+		"n=4": {2, 3, 4}, "portal.batch=5": {5, 5, 5}, "gateways.batch=6": {6, 6, 6},
+	} {
+		changed, err := s.With([]string{assignment})
+		require.NoError(t, err)
+		cells, err := changed.Expand(run.Catalog())
+		require.NoError(t, err, assignment)
+		var got []int
+		for _, c := range cells {
+			require.True(t, c.Scenario.Gateways.Options().Portals, assignment)
+			got = append(got, c.Scenario.Gateways.Batch)
+		}
+		require.Equal(t, want, got, assignment)
 	}
 }

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scenario
+
+import (
+	"strings"
+
+	"github.com/edgebft/edgebft/internal/base/strict"
+)
+
+// portalSection defines the keys of the section "portal". They are other names for keys of "gateways", under which
+// results record them.
+type portalSection struct {
+	Place   string          `key:"place" enum:"own,replicas" doc:"replicas (if left out): each portal shares a replica's board and fails with it; own: each portal has its own board"`
+	Batch   int             `key:"batch" min:"1" max:"4096" doc:"maximum number of transactions in one HTTP request of a concentrator"`
+	Delay   strict.Duration `key:"delay" max:"3600000000000" doc:"time for which a concentrator collects transactions; 0 if left out"`
+	Timeout strict.Duration `key:"timeout" min:"1" max:"3600000000000" doc:"devices fail over to the next portal after twice this time without an answer"`
+}
+
+// portalKeys pairs each key of the section "portal" with the key that it stands for.
+var portalKeys = [][2]string{
+	{"portal.place", "gateways.place"},
+	{"portal.batch", "gateways.batch"},
+	{"portal.delay", "gateways.delay"},
+	{"portal.timeout", "gateways.patience"},
+}
+
+// expandPortalSection moves the values of the section "portal" to "gateways". The section implies one portal, unless
+// the document gives a number. With "portals: 0", it has no effect.
+func expandPortalSection(doc *strict.Document) error {
+	section := doc.At("portal")
+	if section == nil {
+		return nil
+	}
+	if err := section.Decode(new(portalSection)); err != nil {
+		return err
+	}
+	defer doc.Delete("portal")
+	count := doc.At("portals")
+	if count != nil && count.Node.Value == "0" {
+		return nil
+	}
+	mode := doc.At("gateways.mode")
+	switch {
+	case mode != nil && strings.HasPrefix(mode.Node.Value, "portal"):
+	case mode != nil || count == nil && doc.Has("gateways.count") && !doc.Has("federation"):
+		return doc.Errorf("portal", "the scenario has device gateways, not portals; configure them under gateways")
+	case count == nil:
+		if err := doc.SetNode("portals", section.Scalar("1").Node, ""); err != nil {
+			return err
+		}
+	}
+	for _, names := range portalKeys {
+		if err := expandShorthand(doc, names[0], names[1], ""); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// displacedPortalKeys returns the other name of each portal key that an override sets.
+func displacedPortalKeys(override string) (keys []string) {
+	for _, names := range portalKeys {
+		for i, name := range names {
+			if strings.HasPrefix(override, name+"=") {
+				keys = append(keys, names[1-i])
+			}
+		}
+	}
+	return keys
+}
+
+func portalSchema() map[string]any {
+	schema := strict.JSONSchema(portalSection{}, "", "settings of the portals; implies one portal if portals is left out")
+	delete(schema, "$schema")
+	delete(schema, "title")
+	return schema
+}
