@@ -195,6 +195,7 @@ func TestConfirmNeedsAQuorumThatIsNotAccused(t *testing.T) {
 	f := newFixture(t, 2, 3, withDetection).enterView(1).exchangeViewChanges(stateLoss(0), stateLoss(1))
 	require.Empty(t, scripted.Sent[*Confirm](f.Host))
 	require.EqualValues(t, 2, f.replica.view)
+	require.Contains(t, f.notes(protocols.EventSuspect), "too few VIEW-CHANGEs of replicas that are not accused")
 }
 
 func TestViewChangeMustSupplyItsUncommittedBatchesAndFitTheWindow(t *testing.T) {
