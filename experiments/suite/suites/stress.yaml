@@ -317,10 +317,10 @@ claims:
     known:
       - where: {protocol: prime, variant: lte-m-17kB}
         value: 0.575
-        reason: with this seed, throughput drops without a fault; the cause is not known
+        reason: with this seed, one replica lags, and the decisions that a peer keeps sending to it repeat the requests and congest that peer's uplink
       - where: {protocol: [zlight, azyzzyva], variant: nb-iot-128B}
         value: 0.464
-        reason: with this seed, the instance aborts without a fault, and the switch outlasts the window
+        reason: with this seed, the link delays one reply by 31 s, so its client aborts the instance, and the switch takes 292 s
   - id: thin-measured
     text: "on thin links, nodes that adapt from LAN timeouts reach at least 80 % of the throughput with very long timeouts"
     check: {ratio: throughput, of: {run: thin, timing: fixed}, to: {run: thin, timing: long}, for_each: [protocol, variant], min: 0.8}
