@@ -2,7 +2,7 @@
 
 package netsim
 
-import "github.com/edgebft/edgebft/netsim/internal/arith"
+import "github.com/edgebft/edgebft/internal/base/arith"
 
 // limitQueue is the queue that a FaultCapacity gives one sending process. It is served at the fault's rate until the
 // fault ends, and at the rate of the host's link afterwards. The times in link assume that the fault never ends.
@@ -33,7 +33,7 @@ func (q *limitQueue) emptyAt() int64 {
 	if q.link.busyUntil <= q.end || q.hostRate == 0 {
 		return min(q.link.busyUntil, q.end)
 	}
-	return q.end + int64(arith.MulDiv(uint64(q.link.busyUntil-q.end), q.link.rate, q.hostRate))
+	return q.end + int64(arith.MulDivSigned(uint64(q.link.busyUntil-q.end), q.link.rate, q.hostRate))
 }
 
 // backlogAt returns the number of bytes that have not left before a time.

@@ -5,7 +5,7 @@ package netsim
 import (
 	"fmt"
 
-	"github.com/edgebft/edgebft/netsim/internal/arith"
+	"github.com/edgebft/edgebft/internal/base/arith"
 )
 
 // ClockShape is the form of a wall clock's error.
@@ -85,9 +85,9 @@ func (c *clock) read(now int64) int64 {
 
 func signedMulDiv(a, b, d int64) int64 {
 	if (a < 0) != (b < 0) {
-		return -int64(arith.MulDiv(abs(a), abs(b), uint64(d)))
+		return -int64(arith.MulDivSigned(abs(a), abs(b), uint64(d)))
 	}
-	return int64(arith.MulDiv(abs(a), abs(b), uint64(d)))
+	return int64(arith.MulDivSigned(abs(a), abs(b), uint64(d)))
 }
 
 func abs(a int64) uint64 {
@@ -108,7 +108,7 @@ var quarterSineTable = [33]int64{
 func sine(t, period, amplitude int64) int64 {
 	// A period is divided into 128 table intervals, each with 256 interpolation steps.
 	const steps = 128 << 8
-	x := int64(arith.MulDiv(uint64(t%period), steps, uint64(period)))
+	x := int64(arith.MulDivSigned(uint64(t%period), steps, uint64(period)))
 	neg := x >= steps/2
 	if neg {
 		x -= steps / 2

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/base/arith"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
-	"github.com/edgebft/edgebft/netsim/internal/arith"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
@@ -181,7 +181,7 @@ func TestNICAccumulatesFractionalNanoseconds(t *testing.T) {
 		for range k {
 			n.serve(0, q, r)
 		}
-		want := arith.MulDiv(142*k, 8e9, rate)
+		want := arith.MulDivSigned(142*k, 8e9, rate)
 		require.EqualValues(t, want, n.busyUntil, "rate %d", rate)
 	}
 	q, r := serialisationTime(1<<40, 1e9) // the intermediate product exceeds 64 bits

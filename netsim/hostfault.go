@@ -5,7 +5,7 @@ package netsim
 import (
 	"math"
 
-	"github.com/edgebft/edgebft/netsim/internal/arith"
+	"github.com/edgebft/edgebft/internal/base/arith"
 )
 
 // applyHostFaults recomputes the CPU speed, disk speed and clock error of a host from the active faults.
@@ -66,7 +66,7 @@ func (s *Sim) cpuWorkEndTime(h *host, at, ps int64) int64 {
 		if done := at + ceilNanos(scaleByPermille(ps, permille)); done <= until {
 			return done
 		}
-		ps -= int64(arith.MulDiv(uint64(until-at), 1_000_000, uint64(permille)))
+		ps -= int64(arith.MulDivSigned(uint64(until-at), 1_000_000, uint64(permille)))
 		at = until
 	}
 }

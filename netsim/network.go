@@ -2,7 +2,7 @@
 
 package netsim
 
-import "github.com/edgebft/edgebft/netsim/internal/arith"
+import "github.com/edgebft/edgebft/internal/base/arith"
 
 // Flags of the events and inbox items that carry a copy of a message. Bits 16 to 23 hold the receiver's incarnation,
 // and bits 24 to 31 the sender's.
@@ -126,7 +126,7 @@ func (s *Sim) transmitRoundRobin(o *output, pl *payload, h *host, it groupIter, 
 	q, r := serialisationTime(h.maxPacketBytes, h.tx.rate)
 	// rest is the time to send the remaining packets once every recipient's first packet has left. Because packets are
 	// interleaved, it is also each recipient's time from first to last packet.
-	rest := int64(min(arith.MulDiv(uint64(pl.firstToLastPacketTime), uint64(o.recipientCount), 1), uint64(endOfTime)))
+	rest := int64(min(arith.MulDivSigned(uint64(pl.firstToLastPacketTime), uint64(o.recipientCount), 1), uint64(endOfTime)))
 	pl.firstToLastPacketTime = rest
 	for k := int64(1); ; k++ {
 		dst, ok := it.next(s)

@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"math/bits"
 
-	"github.com/edgebft/edgebft/netsim/internal/arith"
+	"github.com/edgebft/edgebft/internal/base/arith"
 )
 
 // nic is one direction of a host's access link: a FIFO server described by the
@@ -82,7 +82,7 @@ func (n *nic) serve(ready int64, q, r uint64) int64 {
 
 // bytesIn returns the number of bytes that a link of rate bit/s carries in a duration, which may be negative.
 func bytesIn(duration int64, rate uint64) int64 {
-	return int64(arith.MulDiv(uint64(max(duration, 0)), rate, bitsPerByteTimesNanosPerSecond))
+	return int64(arith.MulDivSigned(uint64(max(duration, 0)), rate, bitsPerByteTimesNanosPerSecond))
 }
 
 // drainTime returns the time in ns to transmit a queue of the given size in bytes at rate bit/s. It returns MaxInt64 if

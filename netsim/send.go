@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/edgebft/edgebft/netsim/internal/arith"
+	"github.com/edgebft/edgebft/internal/base/arith"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 )
@@ -59,7 +59,7 @@ func (s *Sim) newPayload(
 			first, _ := serialisationTime(packet, rate)
 			pl.firstToLastPacketTime = int64(pl.txTime - first)
 		}
-		p.uplink.add(s.current.start, int64(min(arith.MulDiv(pl.txTime, n, 1), uint64(endOfTime))), l.host.maxTxBacklog)
+		p.uplink.add(s.current.start, int64(min(arith.MulDivSigned(pl.txTime, n, 1), uint64(endOfTime))), l.host.maxTxBacklog)
 	}
 	pl.contentHash = s.contentHash(p, mt, m, len(body))
 	if s.cfg.Wire {

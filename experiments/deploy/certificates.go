@@ -26,6 +26,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/version"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/base/disk"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/nettcp/wal"
@@ -291,10 +292,8 @@ func (s *Certificates) Tell(ctx context.Context) error {
 	}
 	for _, x := range signalled {
 		for x.poll(ctx); x.report != nil && (x.Waits != "" || s.Behind(x)); x.poll(ctx) {
-			select {
-			case <-ctx.Done():
+			if ctxtime.Sleep(ctx, 20*time.Millisecond) != nil {
 				return exit.Errorf(exit.Infrastructure, "%s did not load its new certificate files; see its log: %s", x.Name, s.cluster.Path(filepath.Join(x.Name, logFile)))
-			case <-time.After(20 * time.Millisecond):
 			}
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/cluster"
 )
 
@@ -75,10 +76,8 @@ func (c *Cluster) awaitGateway(ctx context.Context, name string) error {
 		if err == nil && json.Unmarshal(data, &report) == nil && report.Connected >= len(c.Present()) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("%s is connected to %d of %d replicas: %w", name, report.Connected, len(c.Present()), ctx.Err())
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/nettcp/wal"
 )
 
@@ -46,10 +47,8 @@ func (c *Cluster) startGossipMembers(ctx context.Context, daemon string) error {
 			if ok && g.Connected == len(c.Members)-1 {
 				break
 			}
-			select {
-			case <-ctx.Done():
+			if ctxtime.Sleep(ctx, 50*time.Millisecond) != nil {
 				return fmt.Errorf("%s is connected to %d of %d other gossip processes: %w; see %s", MemberName(i), g.Connected, len(c.Members)-1, ctx.Err(), filepath.Join(c.Path(MemberName(i)), logFile))
-			case <-time.After(50 * time.Millisecond):
 			}
 		}
 	}

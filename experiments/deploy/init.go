@@ -113,7 +113,7 @@ func Init(dir string, o InitOptions) error {
 	}
 	if s := o.Scenario; o.gatewayCount() > 0 && len(o.Hosts) > 0 && (!s.Gateways.Beside() || o.gatewayCount() > s.N) {
 		return fmt.Errorf("each portal of a test cluster shares the host of one replica; "+
-			"write gateways.place: replicas, and at most %d portals", s.N)
+			"write portal.place: replicas, and at most %d portals", s.N)
 	}
 	version, err := cluster.InitialVersion(o.Scenario, o.ClusterVersion)
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 )
 
 // ProfileFile is the name of the CPU profile among the attachments of a result; go tool pprof reads it.
@@ -14,10 +16,8 @@ const ProfileFile = "cpu.pprof"
 // profileLeader takes a CPU profile of the replica that leads when the measurement window begins. The profile lasts as long
 // as the window, rounded up to whole seconds.
 func (d *loadRun) profileLeader(ctx context.Context, begun time.Time) ([]byte, error) {
-	select {
-	case <-ctx.Done():
+	if ctxtime.Sleep(ctx, time.Until(begun.Add(d.scenario.Window.Start()))) != nil {
 		return nil, ctx.Err()
-	case <-time.After(time.Until(begun.Add(d.scenario.Window.Start()))):
 	}
 	leader := d.monitor.primary()
 	if leader < 0 || leader >= len(d.monitor.replicas) { // no known leader

@@ -11,6 +11,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 )
 
 // faultEvent is the beginning or the end of a fault of a scenario.
@@ -68,10 +69,8 @@ func (c *testbed) injectFaults(ctx context.Context, w *monitor, gateways gateway
 		}
 	}()
 	for _, x := range faultEvents(s) {
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, time.Until(begun.Add(x.at))) != nil {
 			return nil
-		case <-time.After(time.Until(begun.Add(x.at))):
 		}
 		if setup.OfNetwork(x.fault.Kind) {
 			if err := net.apply(ctx, x); err != nil && ctx.Err() == nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -228,10 +229,8 @@ func (w *monitor) awaitConvergence(ctx context.Context, since uint64, done func(
 		if w.hasConverged(since) && (done == nil || done()) {
 			return true
 		}
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, 20*time.Millisecond) != nil {
 			return false
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	appusage "github.com/edgebft/edgebft/internal/contract/usage"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
@@ -217,10 +218,8 @@ func (d *loadRun) pollDuringLoad(ctx context.Context, p *observations, begun tim
 			next = 0
 		}
 		at = next
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, time.Until(begun.Add(at))) != nil {
 			return ctx.Err()
-		case <-time.After(time.Until(begun.Add(at))):
 		}
 		if changed, err := d.testbed.Refresh(); err != nil {
 			return err

@@ -21,6 +21,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/base/cgroup"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/base/platform"
 	"github.com/edgebft/edgebft/internal/base/proc"
 	"github.com/edgebft/edgebft/internal/cluster"
@@ -117,10 +118,8 @@ func (p *process) signal(s syscall.Signal) error { return p.daemon().Signal(s) }
 // awaitExit waits until the process has exited and released its ports, files and locks.
 func (p *process) awaitExit(ctx context.Context) error {
 	for !p.daemon().Exited() {
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, 10*time.Millisecond) != nil {
 			return ctx.Err()
-		case <-time.After(10 * time.Millisecond):
 		}
 	}
 	return nil
@@ -277,10 +276,8 @@ func (c *Cluster) awaitReady(ctx context.Context, need int) error {
 		if size-len(reasons) >= need {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("all replicas are running, but %d must be ready before the cluster can serve requests: %w\n%s", need, ctx.Err(), strings.Join(reasons, "\n"))
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }
@@ -313,11 +310,9 @@ func (c *Cluster) awaitAlive(ctx context.Context, name string) error {
 		if body, err := fetch(ctx, n, "/healthz", 1<<10); err == nil && strings.TrimSpace(string(body)) != node.Starting {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("%s is still starting: %w; wait longer (--wait), or see %s",
 				name, ctx.Err(), filepath.Join(dir, logFile))
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/base/disk"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
@@ -333,10 +334,8 @@ func (c *Cluster) CaughtUp(ctx context.Context, id int) error {
 		if err == nil || exit.Code(err) == exit.Usage { // a usage error means that the replica has no metrics address
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, 50*time.Millisecond) != nil {
 			return fmt.Errorf("replica %d did not catch up: %w: %w", id, ctx.Err(), err)
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }
@@ -351,10 +350,8 @@ func (c *Cluster) Turned(ctx context.Context, id int) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("replica %d did not switch to its new key: %w", id, errors.Join(ctx.Err(), err))
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"runtime/pprof"
 	"strconv"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 )
 
 // serveProfile serves profiles for go tool pprof. It replaces net/http/pprof, which would add a tenth of a megabyte to the
@@ -27,10 +29,7 @@ func serveProfile(w http.ResponseWriter, req *http.Request) {
 			return
 		}
 		defer pprof.StopCPUProfile()
-		select {
-		case <-time.After(time.Duration(number("seconds", 30)) * time.Second):
-		case <-req.Context().Done():
-		}
+		_ = ctxtime.Sleep(req.Context(), time.Duration(number("seconds", 30))*time.Second)
 		return
 	}
 	p := pprof.Lookup(name)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 )
 
 // The backoff between incarnations doubles from minBackoff to maxBackoff. Jitter shortens each wait by up to a quarter,
@@ -59,9 +60,7 @@ func runWithRetries(ctx context.Context, logger *slog.Logger, failFast bool, run
 		wait := pause - rand.N(pause/4)
 		logger.Error("the node failed; retrying", "in", wait.Truncate(time.Millisecond).String(), "error", err)
 		pause = min(2*pause, maxBackoff)
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, wait) != nil {
 			return nil
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/base/bounded"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 )
 
 //go:embed script/unpack.sh
@@ -241,10 +242,8 @@ func (b *Bench) Up(ctx context.Context, c *node.Cluster) error {
 			if err := b.sessions[m.Replica].runCommand("alive"); err != nil {
 				return err
 			}
-			select {
-			case <-ctx.Done():
+			if ctxtime.Sleep(ctx, 100*time.Millisecond) != nil {
 				return errors.Join(ctx.Err(), notReady)
-			case <-time.After(100 * time.Millisecond):
 			}
 		}
 	})

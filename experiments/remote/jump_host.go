@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"sync"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 )
 
 const (
@@ -60,9 +62,7 @@ func (s *sshClient) retryDroppedLogin(ctx context.Context, f func(context.Contex
 		if retries == maxLoginRetries || !s.wasDroppedByJumpHost(err) {
 			return err
 		}
-		select {
-		case <-time.After(loginRetryDelay):
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, loginRetryDelay) != nil {
 			return err
 		}
 	}

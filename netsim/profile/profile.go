@@ -5,7 +5,7 @@ package profile
 import (
 	"math"
 
-	"github.com/edgebft/edgebft/netsim/internal/arith"
+	"github.com/edgebft/edgebft/internal/base/arith"
 	"github.com/edgebft/edgebft/protocols"
 )
 

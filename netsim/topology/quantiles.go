@@ -11,7 +11,7 @@ import (
 	"path"
 	"sync" //lint:allow determinism it only initialises constant tables
 
-	"github.com/edgebft/edgebft/netsim/internal/arith"
+	"github.com/edgebft/edgebft/internal/base/arith"
 )
 
 // Quantiles is a sampled delay distribution: Values[i] is the quantile i/(len-1)
@@ -101,7 +101,7 @@ var standardNormalTable = sync.OnceValue(func() []uint64 {
 func normalJitter(deviation int64) (q *Quantiles, below int64) {
 	q = &Quantiles{Values: make([]int64, Entries)}
 	for i, v := range standardNormalTable() {
-		q.Values[i] = int64(arith.MulDiv(v, uint64(deviation), fixedPointOne))
+		q.Values[i] = int64(arith.MulDivSigned(v, uint64(deviation), fixedPointOne))
 	}
 	return q, q.At(500_000)
 }
@@ -133,7 +133,7 @@ const MaxRatio = 22
 // logNormalJitter returns the jitter table of a delay with the given median and 99th percentile, above a floor of half
 // the median. It requires median <= p99 <= MaxRatio*median.
 func logNormalJitter(median, p99 int64) *Quantiles {
-	want := arith.MulDiv(uint64(p99), fixedPointOne, uint64(median))
+	want := arith.MulDivSigned(uint64(p99), fixedPointOne, uint64(median))
 	all := jitterShapes()
 	i := 1
 	for i < len(all)-1 && all[i].p99 < want {
@@ -141,12 +141,12 @@ func logNormalJitter(median, p99 int64) *Quantiles {
 	}
 	lo, hi := &all[i-1], &all[i]
 	want = min(want, hi.p99)
-	weight := arith.MulDiv(want-lo.p99, fixedPointOne, hi.p99-lo.p99) // weight of hi in the blend, in units of 2^-32
+	weight := arith.MulDivSigned(want-lo.p99, fixedPointOne, hi.p99-lo.p99) // weight of hi in the blend, in units of 2^-32
 	q := &Quantiles{Values: make([]int64, Entries)}
 	for j := range q.Values {
-		v := arith.MulDiv(lo.values[j], fixedPointOne-weight, fixedPointOne) +
-			arith.MulDiv(hi.values[j], weight, fixedPointOne)
-		q.Values[j] = int64(arith.MulDiv(v, uint64(median), fixedPointOne))
+		v := arith.MulDivSigned(lo.values[j], fixedPointOne-weight, fixedPointOne) +
+			arith.MulDivSigned(hi.values[j], weight, fixedPointOne)
+		q.Values[j] = int64(arith.MulDivSigned(v, uint64(median), fixedPointOne))
 	}
 	return q
 }

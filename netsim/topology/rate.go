@@ -7,8 +7,8 @@ import (
 	"sort"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/arith"
 	"github.com/edgebft/edgebft/internal/base/ratetrace"
-	"github.com/edgebft/edgebft/netsim/internal/arith"
 )
 
 // Rate is the capacity of one direction of an [Uplink] over time: a constant, or a trace that repeats. It is immutable.
@@ -77,4 +77,4 @@ func (r *Rate) TimeFor(total int64) int64 {
 		mulDiv(r.bytes[i]-rest, r.times[i]-r.times[i-1], r.bytes[i]-r.bytes[i-1])
 }
 
-func mulDiv(a, b, d int64) int64 { return int64(arith.MulDiv(uint64(a), uint64(b), uint64(d))) }
+func mulDiv(a, b, d int64) int64 { return int64(arith.MulDivSigned(uint64(a), uint64(b), uint64(d))) }

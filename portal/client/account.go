@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/base/warn"
 	"github.com/edgebft/edgebft/portal/internal/feelimit"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -246,7 +247,7 @@ func (c *Client) Post(ctx context.Context, op []byte) (*Receipt, error) {
 			url, since = c.URL(), time.Now()
 		}
 		// The transaction is pending or the portal is down. Resending the same bytes is safe and gives the same result.
-		if err := sleep(ctx, wait); err != nil {
+		if err := ctxtime.Sleep(ctx, wait); err != nil {
 			return nil, err
 		}
 	}

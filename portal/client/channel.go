@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -246,7 +247,7 @@ func (c *Channel) Pay(ctx context.Context) (Sale, error) {
 		if c.OnRetry != nil {
 			c.OnRetry(err)
 		}
-		if err := sleep(ctx, retryInterval); err != nil {
+		if err := ctxtime.Sleep(ctx, retryInterval); err != nil {
 			return Sale{}, err
 		}
 	}

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 )
 
 // Difference is a record that two portals disagree about.
@@ -169,7 +171,7 @@ func (c *Client) fetchList(ctx context.Context, list string, applied, otherCount
 			if time.Now().After(until) {
 				return l, fmt.Errorf("%s is lagging: it has applied %d operations, the other portal %d", c.URL(), page.Applied, applied)
 			}
-			if err := sleep(ctx, retryInterval/10); err != nil {
+			if err := ctxtime.Sleep(ctx, retryInterval/10); err != nil {
 				return l, err
 			}
 			continue

@@ -11,6 +11,8 @@ import (
 	"iter"
 	"net/http"
 	"strings"
+
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 )
 
 // Event is a ledger event. Fields that do not apply to its type are zero.
@@ -67,7 +69,7 @@ func (c *Client) Events(ctx context.Context, query, after string) iter.Seq2[Even
 				yield(Event{}, err)
 				return
 			}
-			if err := sleep(ctx, retryInterval); err != nil {
+			if err := ctxtime.Sleep(ctx, retryInterval); err != nil {
 				yield(Event{}, err)
 				return
 			}

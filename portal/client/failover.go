@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/base/warn"
 )
 
@@ -215,7 +216,7 @@ func (c *Client) Watch(ctx context.Context, url string) (watched context.Context
 	watched, cancel := context.WithCancelCause(ctx)
 	if len(c.selector.urls) > 1 {
 		go func() {
-			for c.URL() == url && sleep(watched, probeInterval/4) == nil {
+			for c.URL() == url && ctxtime.Sleep(watched, probeInterval/4) == nil {
 				c.checkPortal(watched, probeInterval)
 			}
 			cancel(errors.New("switched to another portal"))

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/base/warn"
 )
 
@@ -49,7 +50,7 @@ func retryTransient[T any](ctx context.Context, request func() (T, error)) (r re
 		if r.value, r.err = request(); r.err != nil && ctx.Err() != nil && isThrottled(previous.err) {
 			return previous // report the rate limit instead of the timeout, so that the portal does not count as down
 		}
-		if !isThrottled(r.err) && !errors.Is(r.err, errPortalBehind) || sleep(ctx, retryInterval) != nil {
+		if !isThrottled(r.err) && !errors.Is(r.err, errPortalBehind) || ctxtime.Sleep(ctx, retryInterval) != nil {
 			return r
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/base/warn"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -155,7 +156,7 @@ var errLedgerReplaced = errors.New("the ledger was replaced")
 func (c *Client) watchLedger(ctx context.Context, l *provedLedger) (using context.Context, stop func()) {
 	using, cancel := context.WithCancelCause(ctx)
 	go func() {
-		for c.selector.provedLedger.Load() == l && sleep(using, probeInterval) == nil {
+		for c.selector.provedLedger.Load() == l && ctxtime.Sleep(using, probeInterval) == nil {
 			c.checkPortal(using, probeInterval)
 		}
 		cancel(errLedgerReplaced)

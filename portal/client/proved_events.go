@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 )
 
 // maxRecentEvents is the capacity of each of the two maps in eventComparison.recentEvents.
@@ -66,7 +68,7 @@ func (x *eventComparison) follow(ctx context.Context, peer *Client, query, after
 				continue
 			}
 			for begun := time.Now(); !inUse() && !x.wasDelivered(e) && time.Since(begun) < maxCatchUpDelay; {
-				if sleep(ctx, retryInterval) != nil {
+				if ctxtime.Sleep(ctx, retryInterval) != nil {
 					return
 				}
 			}
@@ -74,7 +76,7 @@ func (x *eventComparison) follow(ctx context.Context, peer *Client, query, after
 				continue
 			}
 			for !x.ledger.hasReachedHeight(ctx, peer, e.Applied) { // otherwise the caller might read a state older than the event
-				if sleep(ctx, retryInterval) != nil {
+				if ctxtime.Sleep(ctx, retryInterval) != nil {
 					return
 				}
 			}

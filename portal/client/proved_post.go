@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/base/warn"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -65,7 +66,7 @@ func (c *Client) postVerified(ctx context.Context, l *provedLedger, x *market.Tx
 	var sentToOthers atomic.Bool
 	for i, peer := range peers {
 		go func() {
-			for wait := time.Duration(min(i, 1)) * retryInterval; sleep(ctx, wait) == nil; wait = min(wait+retryInterval, probeInterval) {
+			for wait := time.Duration(min(i, 1)) * retryInterval; ctxtime.Sleep(ctx, wait) == nil; wait = min(wait+retryInterval, probeInterval) {
 				if i > 0 {
 					sentToOthers.Store(true)
 				}

@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 )
 
@@ -217,12 +218,7 @@ func (c *call) send(ctx context.Context) (response *http.Response, body []byte, 
 }
 
 func waitBeforeRetry(ctx context.Context) error {
-	select {
-	case <-time.After(retryPause):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return ctxtime.Sleep(ctx, retryPause)
 }
 
 // bufferedBody is a body that has arrived completely.

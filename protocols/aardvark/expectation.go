@@ -3,10 +3,10 @@
 package aardvark
 
 import (
-	"math/bits"
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/arith"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -20,25 +20,15 @@ const kilosecond = uint64(1000 * time.Second)
 
 // rateOf returns the rate of the given number of requests in the time d, which must be positive.
 func rateOf(requests uint64, d time.Duration) rate {
-	return rate(mulDivCapped(requests, kilosecond, uint64(d), uint64(maxRate)))
+	return rate(min(arith.MulDiv(requests, kilosecond, uint64(d)), uint64(maxRate)))
 }
 
 // durationOf returns how long the given number of requests take at this rate, capped at one day.
 func (r rate) durationOf(requests uint64) time.Duration {
-	return time.Duration(mulDivCapped(requests, kilosecond, uint64(r), uint64(24*time.Hour)))
+	return time.Duration(min(arith.MulDiv(requests, kilosecond, uint64(r)), uint64(24*time.Hour)))
 }
 
 func (r rate) scaleByPermille(n int) rate { return min(r*rate(n)/1000, maxRate) }
-
-// mulDivCapped returns a*b/c, capped at limit.
-func mulDivCapped(a, b, c, limit uint64) uint64 {
-	hi, lo := bits.Mul64(a, b)
-	if hi >= c {
-		return limit
-	}
-	q, _ := bits.Div64(hi, lo, c)
-	return min(q, limit)
-}
 
 // throughputMonitor measures the primary's throughput and compares it with the required throughput.
 type throughputMonitor struct {

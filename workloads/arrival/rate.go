@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/base/arith"
 )
 
 // Rate is a number of operations per second, in millionths: 5 stands for five
@@ -116,12 +118,7 @@ func formatDecimal(v, one uint64) string {
 // scaledBy returns the rate multiplied by num/den, rounded down and bounded by
 // MaxRate.
 func (r Rate) scaledBy(num, den uint64) Rate {
-	hi, lo := bits.Mul64(uint64(r), num)
-	if hi >= den {
-		return MaxRate
-	}
-	q, _ := bits.Div64(hi, lo, den)
-	return min(Rate(q), MaxRate)
+	return min(Rate(arith.MulDiv(uint64(r), num, den)), MaxRate)
 }
 
 // operationsIn returns the number of operations in d at this rate, rounded to the nearest integer.

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/minheap"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/arrival"
 )
@@ -40,7 +41,7 @@ type Closed struct {
 	pool
 	cfg               ClosedConfig
 	rand              *rand.PCG
-	thinkingUsers     thinkEndHeap
+	thinkingUsers     minheap.Heap[thinkEnd]
 	starvedUsers      ring[int] // users for whom the generator had no operation
 	retryAt           protocols.Time
 	idleTimeUpdatedAt protocols.Time // the time of the last update of Stats.Idle
@@ -83,7 +84,7 @@ func (l *Closed) Start(env protocols.LoadEnv, clients int) {
 		if l.cfg.Exponential && l.cfg.Think > 0 {
 			at = at.Add(arrival.Exponential(l.rand.Uint64(), l.cfg.Think))
 		}
-		l.thinkingUsers.push(thinkEnd{at, u})
+		l.thinkingUsers.Push(thinkEnd{at, u})
 	}
 	l.Wake(now)
 }
@@ -97,7 +98,7 @@ func (l *Closed) Wake(now protocols.Time) {
 		l.retryStarvedUsers()
 	}
 	for len(l.thinkingUsers) > 0 && l.thinkingUsers[0].at <= now {
-		l.submitNext(l.thinkingUsers.pop().user)
+		l.submitNext(l.thinkingUsers.Pop().user)
 	}
 	l.scheduleWake(now)
 }
@@ -106,7 +107,7 @@ func (l *Closed) Wake(now protocols.Time) {
 // a result.
 func (l *Closed) Restarted() error {
 	now := l.env.Now()
-	if err := l.abandonOutstanding(func(user int) { l.thinkingUsers.push(thinkEnd{now.Add(l.cfg.Think), user}) }); err != nil {
+	if err := l.abandonOutstanding(func(user int) { l.thinkingUsers.Push(thinkEnd{now.Add(l.cfg.Think), user}) }); err != nil {
 		return err
 	}
 	l.Wake(now)
@@ -120,7 +121,7 @@ func (l *Closed) submitNext(user int) {
 	}
 	if at := l.nextActiveTime(user, now); at > now {
 		if at != never {
-			l.thinkingUsers.push(thinkEnd{at, user})
+			l.thinkingUsers.Push(thinkEnd{at, user})
 		}
 		return
 	}
@@ -142,7 +143,7 @@ func (l *Closed) Further(now protocols.Time, operations int) {
 	l.cfg.Think, l.cfg.Exponential, l.cfg.Phases = time.Nanosecond, false, nil
 	l.thinkingUsers, l.starvedUsers = l.thinkingUsers[:0], ring[int]{}
 	for user := 0; user < len(l.users); user += l.pool.cfg.Outstanding {
-		l.thinkingUsers.push(thinkEnd{now, user})
+		l.thinkingUsers.Push(thinkEnd{now, user})
 	}
 	l.scheduleWake(now)
 }
@@ -223,9 +224,9 @@ func (l *Closed) Completed(client int, c protocols.Completion) {
 	case think == 0:
 		l.submitNext(user)
 	case l.cfg.Exponential:
-		l.thinkingUsers.push(thinkEnd{now.Add(arrival.Exponential(l.rand.Uint64(), think)), user})
+		l.thinkingUsers.Push(thinkEnd{now.Add(arrival.Exponential(l.rand.Uint64(), think)), user})
 	default:
-		l.thinkingUsers.push(thinkEnd{now.Add(think), user})
+		l.thinkingUsers.Push(thinkEnd{now.Add(think), user})
 	}
 	if l.starvedUsers.len() > 0 {
 		l.retryStarvedUsers()
@@ -240,43 +241,6 @@ type thinkEnd struct {
 	user int
 }
 
-func (e thinkEnd) before(f thinkEnd) bool {
+func (e thinkEnd) Before(f thinkEnd) bool {
 	return e.at < f.at || e.at == f.at && e.user < f.user
-}
-
-// thinkEndHeap is a binary min-heap of thinkEnd values.
-type thinkEndHeap []thinkEnd
-
-func (h *thinkEndHeap) push(e thinkEnd) {
-	*h = append(*h, e)
-	for i := len(*h) - 1; i > 0; {
-		up := (i - 1) / 2
-		if !(*h)[i].before((*h)[up]) {
-			return
-		}
-		(*h)[i], (*h)[up] = (*h)[up], (*h)[i]
-		i = up
-	}
-}
-
-func (h *thinkEndHeap) pop() thinkEnd {
-	s := *h
-	top, n := s[0], len(s)-1
-	s[0] = s[n]
-	s = s[:n]
-	for i := 0; ; {
-		least := i
-		for c := 2*i + 1; c <= 2*i+2 && c < n; c++ {
-			if s[c].before(s[least]) {
-				least = c
-			}
-		}
-		if least == i {
-			break
-		}
-		s[i], s[least] = s[least], s[i]
-		i = least
-	}
-	*h = s
-	return top
 }

@@ -5,6 +5,8 @@ package market
 import (
 	"math"
 	"math/bits"
+
+	"github.com/edgebft/edgebft/internal/base/arith"
 )
 
 // addSat returns a+b, saturating at MaxUint64. A deadline of MaxUint64 never expires.
@@ -16,28 +18,7 @@ func addSat(a, b uint64) uint64 {
 }
 
 // applyBasisPoints returns ⌊v·rate/10⁴⌋, using a 128-bit intermediate. rate must be at most 10⁴.
-func applyBasisPoints(v, rate uint64) uint64 { return mulDiv(v, rate, 10_000) }
-
-// mulDiv returns ⌊a·b/d⌋, saturating at MaxUint64. d must not be zero.
-func mulDiv(a, b, d uint64) uint64 {
-	hi, lo := bits.Mul64(a, b)
-	if hi >= d {
-		return math.MaxUint64
-	}
-	q, _ := bits.Div64(hi, lo, d)
-	return q
-}
-
-// mulDivUp returns ⌈a·b/d⌉, saturating at MaxUint64. d must not be zero.
-func mulDivUp(a, b, d uint64) uint64 {
-	hi, lo := bits.Mul64(a, b)
-	lo, carry := bits.Add64(lo, d-1, 0)
-	if hi += carry; hi >= d { // cannot wrap: the high half of a product is below 2^64-1
-		return math.MaxUint64
-	}
-	q, _ := bits.Div64(hi, lo, d)
-	return q
-}
+func applyBasisPoints(v, rate uint64) uint64 { return arith.MulDiv(v, rate, 10_000) }
 
 // mulChecked returns a·b, and reports whether the product fits into a uint64.
 func mulChecked(a, b uint64) (uint64, bool) {

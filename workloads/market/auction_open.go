@@ -2,7 +2,11 @@
 
 package market
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/edgebft/edgebft/internal/base/arith"
+)
 
 func (s *State) auctionOpen(p *AuctionOpen) Code {
 	if p.Mode == Bond && p.Kind != FirstPrice {
@@ -124,7 +128,7 @@ func (s *State) termAndMinPrice(d *Device, asked uint64) (term, minPrice uint64,
 	if asked == 0 {
 		asked = longest
 	}
-	return asked, max(d.MinPrice, mulDivUp(d.HourPrice, asked, hourMS)), OK
+	return asked, max(d.MinPrice, arith.MulDivUp(d.HourPrice, asked, hourMS)), OK
 }
 
 // isBondSufficient reports whether the bond is at least the penalty that an unrevealed bid of the reserve price would

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/base/arith"
 )
 
 // Every kind of auction has a maximum duration, so it cannot block a device forever.
@@ -141,7 +143,7 @@ func TestMulDivUp(t *testing.T) {
 		{math.MaxUint64, math.MaxUint64, 1, math.MaxUint64},
 		{math.MaxUint64, math.MaxUint64, math.MaxUint64, math.MaxUint64},
 	} {
-		require.Equal(t, c[3], mulDivUp(c[0], c[1], c[2]), "%v", c)
+		require.Equal(t, c[3], arith.MulDivUp(c[0], c[1], c[2]), "%v", c)
 	}
 }
 

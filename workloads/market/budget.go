@@ -3,6 +3,7 @@
 package market
 
 import (
+	"github.com/edgebft/edgebft/internal/base/arith"
 	"github.com/edgebft/edgebft/internal/contract/usage"
 )
 
@@ -74,11 +75,11 @@ func (s *State) pruneAtTick() {
 	for range s.param(ExpiryBatch) {
 		m := s.currentMeter()
 		c := m.Expired(s.param(TRetain))
-		if c == nil && s.usedBytes(m) > mulDiv(s.param(StateBudget), 9, 10) {
+		if c == nil && s.usedBytes(m) > arith.MulDiv(s.param(StateBudget), 9, 10) {
 			c = m.Victim(s.param(MinRetain))
 		}
 		if c == nil {
-			c = m.VictimAbove(mulDiv(s.param(StateBudget)/accountsPerBudget, 9, 10), s.param(MinRetain))
+			c = m.VictimAbove(arith.MulDiv(s.param(StateBudget)/accountsPerBudget, 9, 10), s.param(MinRetain))
 		}
 		if c == nil {
 			return

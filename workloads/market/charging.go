@@ -2,13 +2,15 @@
 
 package market
 
+import "github.com/edgebft/edgebft/internal/base/arith"
+
 const hourMS = 3_600_000
 
 // Price returns the cost of charging wh watt-hours in ms milliseconds. Each component is rounded up.
 func (v *Tariff) Price(wh, ms uint64) uint64 {
 	step := uint64(max(v.StepWh, 1))
-	billed := mulSat(mulDivUp(wh, 1, step), step)
-	return max(addSat(addSat(mulDivUp(billed, v.KwhPrice, 1000), mulDivUp(ms, v.HourPrice, hourMS)), v.Flat), v.MinPrice)
+	billed := mulSat(arith.MulDivUp(wh, 1, step), step)
+	return max(addSat(addSat(arith.MulDivUp(billed, v.KwhPrice, 1000), arith.MulDivUp(ms, v.HourPrice, hourMS)), v.Flat), v.MinPrice)
 }
 
 func (s *State) tariffPut(p *TariffPut) Code {
@@ -59,7 +61,7 @@ func (s *State) noShowFee(t *Tariff, expires uint64) uint64 {
 	if !s.usesRulesV5() {
 		return 0
 	}
-	return max(mulDivUp(s.msUntil(expires), t.HourPrice, hourMS), s.occupancyCost(s.msUntil(expires), s.Position()))
+	return max(arith.MulDivUp(s.msUntil(expires), t.HourPrice, hourMS), s.occupancyCost(s.msUntil(expires), s.Position()))
 }
 
 // occupiesConnector reports whether the session holds its connector.

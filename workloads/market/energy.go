@@ -5,6 +5,8 @@ package market
 import (
 	"cmp"
 	"slices"
+
+	"github.com/edgebft/edgebft/internal/base/arith"
 )
 
 const (
@@ -18,8 +20,9 @@ const (
 )
 
 // costRoundedUp and costRoundedDown return the cost of wh watt-hours at a price per kWh.
-func costRoundedUp(wh uint64, price uint32) uint64   { return mulDivUp(wh, uint64(price), 1000) }
-func costRoundedDown(wh uint64, price uint32) uint64 { return mulDiv(wh, uint64(price), 1000) }
+func costRoundedUp(wh uint64, price uint32) uint64 { return arith.MulDivUp(wh, uint64(price), 1000) }
+
+func costRoundedDown(wh uint64, price uint32) uint64 { return arith.MulDiv(wh, uint64(price), 1000) }
 
 func (s *State) slotOpen(p *SlotOpen) Code {
 	id, now := SlotID(p.Market, p.Slot), s.Now()

@@ -2,6 +2,8 @@
 
 package market
 
+import "github.com/edgebft/edgebft/internal/base/arith"
+
 // rulesV5 is version 5 of the ledger's rules. It added protections for the parties of a trade, for example that a payer
 // signs the terms of each payment. The package comment lists them.
 const rulesV5 = 5
@@ -60,7 +62,7 @@ func (s *State) occupancyCost(ms, opened uint64) uint64 {
 	if !s.usesRulesV5At(opened) {
 		return 0
 	}
-	return mulSat(mulDivUp(ms, 1, hourMS), s.paramAt(HoldPrice, opened))
+	return mulSat(arith.MulDivUp(ms, 1, hourMS), s.paramAt(HoldPrice, opened))
 }
 
 // msUntil is the time in ms that remains before a deadline.

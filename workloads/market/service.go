@@ -5,6 +5,8 @@ package market
 import (
 	"cmp"
 	"slices"
+
+	"github.com/edgebft/edgebft/internal/base/arith"
 )
 
 func (s *State) servicePost(p *ServicePost) Code {
@@ -150,7 +152,7 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 
 // offerValue scores an offer: a weighted sum of quality, reputation and stake, each 0 to 10,000, divided by the price.
 func (s *State) offerValue(v *Service, provider uint64, o *Offer) uint64 {
-	stake := min(mulDiv(o.Stake, maxRating, s.paramAt(StakeRef, v.Opened)), maxRating)
+	stake := min(arith.MulDiv(o.Stake, maxRating, s.paramAt(StakeRef, v.Opened)), maxRating)
 	rep := uint64(s.accounts.get(provider).Rep)
 	return (5*uint64(o.Quality()) + 3*rep + 2*stake) * 1000 / max(o.Price, 1)
 }

@@ -2,7 +2,11 @@
 
 package market
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/base/arith"
+)
 
 // This file implements three features of services in version 6 of the rules: offers that name a device, notices of
 // termination, and the replacement of providers.
@@ -143,7 +147,7 @@ func (o *Offer) hasFailed(v *Service) bool {
 // recordServedTime stores the device, the unserved time and the prorated price in the judgement of the epoch that ends.
 func (s *State) recordServedTime(v *Service, o *Offer, j *Judgement) {
 	j.Device, j.UnservedMS = o.Device, v.UnservedMS
-	j.Price = mulDiv(o.Price, uint64(v.EpochMS-v.UnservedMS), uint64(v.EpochMS))
+	j.Price = arith.MulDiv(o.Price, uint64(v.EpochMS-v.UnservedMS), uint64(v.EpochMS))
 	if v.Hire && s.devices.get(o.Device).Revoked {
 		j.Cause = CauseRevoked
 	}

@@ -2,6 +2,8 @@
 
 package market
 
+import "github.com/edgebft/edgebft/internal/base/arith"
+
 // This file implements the time-based charges of version 7 of the rules. A client pays an hourly "hold cost" for as
 // long as its service can lock other accounts' stake. An active provider pays a fine for each epoch in which it does
 // not deliver.
@@ -20,18 +22,20 @@ func (s *State) hourlyFeeAndDeposit(p *ServicePost) (rate, deposit uint64) {
 		// Services posted at position 0 (by a Prelude) are part of the genesis, and pay no fee.
 		return 0, 0
 	}
-	rate = mulSat(s.param(HoldPrice), max(mulDivUp(p.MinStake, 1, s.param(StakeRef)), 1))
+	rate = mulSat(s.param(HoldPrice), max(arith.MulDivUp(p.MinStake, 1, s.param(StakeRef)), 1))
 	epoch := uint64(p.EpochMS)
 	// Epochs shorter than a tick cost extra, because each epoch takes an entry in the expiry queue and a tick processes
 	// only a limited number of entries.
-	rate = mulSat(rate, mulDivUp(s.param(TickPeriod), 1, max(epoch, 1)))
+	rate = mulSat(rate, arith.MulDivUp(s.param(TickPeriod), 1, max(epoch, 1)))
 	// Count p.Epochs twice, because a service may first wait up to p.Epochs epochs for its first provider.
 	life := addSat(mulSat(2*uint64(p.Epochs), epoch), epoch*s.param(FinalTenths)/10)
 	return rate, costOfStartedHours(rate, life)
 }
 
 // costOfStartedHours returns rate times the duration in hours. The duration is rounded up, to at least one hour.
-func costOfStartedHours(rate, ms uint64) uint64 { return mulSat(rate, max(mulDivUp(ms, 1, hourMS), 1)) }
+func costOfStartedHours(rate, ms uint64) uint64 {
+	return mulSat(rate, max(arith.MulDivUp(ms, 1, hourMS), 1))
+}
 
 // finePerEpoch returns a provider's fine for an epoch without delivery. It equals the fee that the client pays to keep
 // the service open for one epoch.

@@ -5,6 +5,8 @@ package market
 import (
 	"cmp"
 	"slices"
+
+	"github.com/edgebft/edgebft/internal/base/arith"
 )
 
 // serviceTrial is a trial with one service. It tracks the active provider over time, to check the ledger's payments
@@ -90,7 +92,7 @@ func (v *serviceTrial) play(providers ...string) {
 		if v.s.rulesVersion() >= offerQueueVersion {
 			// The client pays the hourly fee for keeping the service open. Allow for one extra epoch at the start and
 			// one at the end.
-			v.expectPayment(v.client, "", mulDivUp(uint64(v.post.Epochs+2), uint64(v.post.EpochMS), hourMS))
+			v.expectPayment(v.client, "", arith.MulDivUp(uint64(v.post.Epochs+2), uint64(v.post.EpochMS), hourMS))
 		}
 	} else if v.sendAsStranger(v.post) {
 		v.id = v.strangers.resultID()

@@ -9,6 +9,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/base/arith"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -246,7 +247,7 @@ func (s *State) trySettleByCredibility(id ID, v *Service, epoch uint32) bool {
 	s.settleEpoch(id, v, epoch, epochOutcome{won.verdict, q, Hash(evidence.Sum(nil)), NoCause, false})
 	rest := pool
 	for _, w := range winners {
-		reward := mulDiv(pool, w.log, won.logWeightSum)
+		reward := arith.MulDiv(pool, w.log, won.logWeightSum)
 		rest -= reward
 		s.credit(w.voter, reward)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/minheap"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/arrival"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -117,9 +118,14 @@ type job struct {
 	// The job is sent no earlier than dueMS and no later than deadlineMS. Both are in ms of wall clock, and 0 means no
 	// bound.
 	dueMS, deadlineMS int64
-	sortKey           int64 // sort key in a jobHeap
+	sortKey           int64 // the order in deadlineJobs or futureJobs
 	seq               uint64
 	r                 *rand.PCG // the session's random stream
+}
+
+// Before orders jobs by sortKey, and then the oldest first.
+func (j *job) Before(k *job) bool {
+	return j.sortKey < k.sortKey || j.sortKey == k.sortKey && j.seq < k.seq
 }
 
 // codeExpired is the result code for a job that missed its deadline and was not sent.
@@ -158,9 +164,9 @@ type Generator struct {
 	accounts               []account
 	devices                []device
 	readyJobs              []*job
-	readyHead              int     // index of the next job in readyJobs
-	deadlineJobs           jobHeap // ready jobs that have a deadline, by deadline
-	futureJobs             jobHeap // jobs that are not due yet, by due time
+	readyHead              int                // index of the next job in readyJobs
+	deadlineJobs           minheap.Heap[*job] // ready jobs that have a deadline, by deadline
+	futureJobs             minheap.Heap[*job] // jobs that are not due yet, by due time
 	lastJobSeq             uint64
 	inFlight               []*job        // by user
 	lastTypes              []market.Type // the type of each user's last transaction
@@ -390,7 +396,7 @@ func (g *Generator) enqueueJob(j *job) {
 	}
 	g.lastJobSeq++
 	j.sortKey, j.seq = j.dueMS, g.lastJobSeq
-	g.futureJobs.push(j)
+	g.futureJobs.Push(j)
 }
 
 func (g *Generator) makeReady(j *job) {
@@ -400,7 +406,7 @@ func (g *Generator) makeReady(j *job) {
 	}
 	g.lastJobSeq++
 	j.sortKey, j.seq = j.deadlineMS, g.lastJobSeq
-	g.deadlineJobs.push(j)
+	g.deadlineJobs.Push(j)
 }
 
 // retry reschedules a step for one tick later. It returns false if the step has used up its retries.
@@ -425,7 +431,7 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 		g.idleSince[user] = 0
 	}
 	for !g.hasTimetable() && len(g.futureJobs) > 0 && g.futureJobs[0].dueMS <= clock {
-		g.makeReady(g.futureJobs.pop())
+		g.makeReady(g.futureJobs.Pop())
 	}
 	for starts := 0; ; {
 		j := g.popReadyJob()
@@ -490,7 +496,7 @@ func (g *Generator) releaseAccount(a *account) {
 // job.
 func (g *Generator) popReadyJob() *job {
 	if len(g.deadlineJobs) > 0 {
-		return g.deadlineJobs.pop()
+		return g.deadlineJobs.Pop()
 	}
 	if g.readyHead == len(g.readyJobs) {
 		g.readyJobs, g.readyHead = g.readyJobs[:0], 0

@@ -106,7 +106,7 @@ func (g *Generator) Plan(now protocols.Time) (next protocols.Time, missed int) {
 		if at > now {
 			return min(next, at), missed
 		}
-		j := g.futureJobs.pop()
+		j := g.futureJobs.Pop()
 		j.queuedAt = max(j.queuedAt, at)
 		g.readyJobs = append(g.readyJobs, j)
 	}

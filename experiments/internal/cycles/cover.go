@@ -3,11 +3,11 @@
 package cycles
 
 import (
-	"math/bits"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/base/arith"
 	"github.com/edgebft/edgebft/internal/base/strict"
 	"github.com/edgebft/edgebft/workloads/arrival"
 )
@@ -120,10 +120,5 @@ func (v *Variation) coverBursts(minStart, minLength, limit time.Duration) (start
 
 // scaleDuration returns d*num/den, at most arrival.MaxDuration.
 func scaleDuration(d, num, den time.Duration) time.Duration {
-	hi, lo := bits.Mul64(uint64(d), uint64(num))
-	if hi >= uint64(den) {
-		return arrival.MaxDuration
-	}
-	q, _ := bits.Div64(hi, lo, uint64(den))
-	return time.Duration(min(q, uint64(arrival.MaxDuration)))
+	return time.Duration(min(arith.MulDiv(uint64(d), uint64(num), uint64(den)), uint64(arrival.MaxDuration)))
 }

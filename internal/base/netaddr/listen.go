@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 )
 
 const (
@@ -74,10 +76,8 @@ func (l *namedListener) Close() error {
 
 func (l *namedListener) watchAddress(ctx context.Context) {
 	for warned := false; ; {
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, resolveInterval) != nil {
 			return
-		case <-time.After(resolveInterval):
 		}
 		lookup, cancel := context.WithTimeout(ctx, resolveTimeout)
 		addresses, err := net.DefaultResolver.LookupIPAddr(lookup, l.host)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -66,9 +67,7 @@ func (s *cameraScenario) run(ctx context.Context) error {
 			s.log.Warn("a camera service was skipped", "reason", err)
 			pause = activityInterval
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, pause) != nil {
 			return nil
 		}
 	}

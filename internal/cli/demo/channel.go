@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/cli/portalcmd"
 	"github.com/edgebft/edgebft/portal"
 	"github.com/edgebft/edgebft/portal/client"
@@ -69,9 +70,7 @@ func (t *town) runPaymentChannels(ctx context.Context) error {
 				}
 				deposit = channelDeposit
 			}
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
+			if ctxtime.Sleep(ctx, pause) != nil {
 				return nil
 			}
 		}

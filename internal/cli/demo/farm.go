@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/payer"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -75,9 +76,7 @@ func (f *farmController) run(ctx context.Context) error {
 			f.log.Warn("the farm controller was interrupted; retrying every minute", "reason", err)
 		}
 		failing = err != nil
-		select {
-		case <-time.After(forecastInterval):
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, forecastInterval) != nil {
 			return nil
 		}
 	}

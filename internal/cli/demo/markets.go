@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/cli/command"
 	"github.com/edgebft/edgebft/internal/cli/portalcmd"
 	"github.com/edgebft/edgebft/portal"
@@ -151,9 +152,7 @@ func (t *town) periodicTask(activity string, round func(context.Context) error) 
 			if err := round(ctx); err != nil && ctx.Err() == nil {
 				t.log.Warn(activity+" was skipped", "reason", err)
 			}
-			select {
-			case <-time.After(activityInterval):
-			case <-ctx.Done():
+			if ctxtime.Sleep(ctx, activityInterval) != nil {
 				return nil
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/cli/portalcmd"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/workloads/market/founding"
@@ -75,10 +76,8 @@ func (n *accountNames) watchKeyFiles(ctx context.Context, keys, url string) erro
 				known[name] = true
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, pause) != nil {
 			return nil
-		case <-time.After(pause):
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/app/federation/fedapi"
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/cli/fedclient"
 	"github.com/edgebft/edgebft/internal/cli/portalcmd"
 	"github.com/edgebft/edgebft/portal/client"
@@ -95,9 +96,7 @@ func (f *federation) payDuringOutage(ctx context.Context, alice, bob *user) erro
 // await polls a condition. It returns false if ctx ends first.
 func await(ctx context.Context, holds func() bool) bool {
 	for !holds() {
-		select {
-		case <-time.After(500 * time.Millisecond):
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, 500*time.Millisecond) != nil {
 			return false
 		}
 	}

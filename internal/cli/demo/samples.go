@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -91,9 +92,7 @@ func (s *samplePlugs) certifyAndAwaitOwner(ctx context.Context, url string, h *p
 			}
 			s.offeredPlug.Store(&samplePlug{certificate, h.Key})
 		}
-		select {
-		case <-time.After(2 * time.Second):
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, 2*time.Second) != nil {
 			return ctx.Err()
 		}
 	}

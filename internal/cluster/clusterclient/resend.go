@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/consensus/padding"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -76,10 +77,8 @@ func Resend(ctx context.Context, id *Identity, requests []Request, timeout time.
 // submitNoOps submits a no-op after each interval until ctx is done, and returns how many were executed. s may be nil.
 func submitNoOps(ctx context.Context, s *Session, interval time.Duration) (executed int) {
 	for ; s != nil && executed < maxNoOps; executed++ {
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, interval) != nil {
 			return executed
-		case <-time.After(interval):
 		}
 		if _, err := s.Invoke(ctx, []byte(padding.NoOp)); err != nil {
 			break

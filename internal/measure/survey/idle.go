@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/measure/hostprobe"
 )
 
@@ -61,13 +62,11 @@ func (m *Machine) pingAfterSilence(ctx context.Context, ping func() (time.Durati
 	times := make([]time.Duration, idlePingCount)
 	for i := range times {
 		if err := m.Quietly(func() (err error) {
-			select {
-			case <-ctx.Done():
+			if ctxtime.Sleep(ctx, minIdleTime+time.Duration(i)*idleTimeIncrement) != nil {
 				return ctx.Err()
-			case <-time.After(minIdleTime + time.Duration(i)*idleTimeIncrement):
-				times[i], err = ping()
-				return err
 			}
+			times[i], err = ping()
+			return err
 		}); err != nil {
 			return nil, err
 		}

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/follow"
 )
 
@@ -126,9 +127,7 @@ func (w *Waiters) Await(ctx context.Context, limit int32, wait time.Duration, ch
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for ; err != nil; err = check() {
-		select {
-		case <-time.After(demandPollInterval):
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, demandPollInterval) != nil {
 			return fmt.Errorf("%w; waited for %v, so retry or read elsewhere", err, wait)
 		}
 	}

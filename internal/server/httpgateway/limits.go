@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/base/httpserver"
 	"github.com/edgebft/edgebft/internal/contract/device"
 )
@@ -132,9 +133,6 @@ func (l *limits) releaseDeviceSlot(slot deviceQuotaKey, sequence uint64) {
 
 func (l *limits) delayRefusal(ctx context.Context) {
 	if !l.refusalLimiter.Allow() {
-		select {
-		case <-time.After(refusalDelay):
-		case <-ctx.Done():
-		}
+		_ = ctxtime.Sleep(ctx, refusalDelay)
 	}
 }

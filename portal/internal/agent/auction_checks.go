@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/arith"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -98,7 +99,7 @@ func (b *bidder) planBid(ctx context.Context, device market.ID) (p bidPlan, err 
 			}
 			costs += b.openingDeposit(p.biddingWindowMS)
 		}
-		a.Reserve = max(d.MinPrice, prorate(d.HourPrice, a.Term, msPerHour))
+		a.Reserve = max(d.MinPrice, arith.MulDivUp(d.HourPrice, a.Term, msPerHour))
 		if b.config.Bond {
 			a.Mode, a.Bond, a.PayMS = bondMode, a.Reserve, b.paymentWindowMS()
 		}
@@ -161,7 +162,7 @@ func (b *bidder) auctionLengthMS(window uint64) uint64 {
 }
 
 func (b *bidder) openingDeposit(window uint64) uint64 {
-	return prorate(1, b.auctionLengthMS(window)+biddingWindowMarginMS, msPerHour) * b.rules.holdPricePerHour
+	return arith.MulDivUp(1, b.auctionLengthMS(window)+biddingWindowMarginMS, msPerHour) * b.rules.holdPricePerHour
 }
 
 // checkBiddingWindow returns an error if the minimum bidding time that a device's owner requires would cost much more

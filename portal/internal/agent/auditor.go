@@ -13,6 +13,7 @@ import (
 
 	paho "github.com/eclipse/paho.mqtt.golang"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/base/disk"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -368,10 +369,7 @@ func (w *auditor) reportEpoch(ctx context.Context, s *service) error {
 	var j verdictRecord
 	err := getWithRetry(ctx, w.client, fmt.Sprintf("/v1/services/%x/verdicts/%d", id, epoch), &j)
 	if isNotFound(err) { // ledger time advances in ticks, and has not reached the end of the epoch yet
-		select {
-		case <-time.After(250 * time.Millisecond):
-		case <-ctx.Done():
-		}
+		_ = ctxtime.Sleep(ctx, 250*time.Millisecond)
 		return nil
 	}
 	if err != nil || j.State != "open" { // the epoch may already have a verdict

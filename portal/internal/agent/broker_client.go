@@ -12,6 +12,7 @@ import (
 
 	paho "github.com/eclipse/paho.mqtt.golang"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -76,10 +77,8 @@ func (s *brokerClient) awaitStatus(ctx context.Context) (status, error) {
 			return x, err
 		}
 		s.log.Warn("the portal does not respond yet; retrying", "error", err)
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-			return x, context.Cause(ctx)
+		if err := ctxtime.Sleep(ctx, time.Second); err != nil {
+			return x, err
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/arith"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -135,11 +136,11 @@ func (a *Access) pay(ctx context.Context, s *buyerSession, id market.ID, owner u
 	if err := s.checkActivity(ctx, a.Device); err != nil {
 		return err
 	}
-	units := max(uint64(t.MinUnits), prorate(1, uint64(a.For.Milliseconds()), t.UnitMS))
+	units := max(uint64(t.MinUnits), arith.MulDivUp(1, uint64(a.For.Milliseconds()), t.UnitMS))
 	if units > 1<<32-1 {
 		return fmt.Errorf("%v exceeds the maximum duration of one purchase", a.For)
 	}
-	price, ms := prorate(t.UnitPrice, units, 1), prorate(t.UnitMS, units, 1)
+	price, ms := arith.MulDivUp(t.UnitPrice, units, 1), arith.MulDivUp(t.UnitMS, units, 1)
 	if a.Most == 0 && price > 0 && ms > uint64(a.For.Milliseconds())+maxImposedExtensionMS {
 		return fmt.Errorf("the device's terms round %v up to %s, for %d tokens: set --max to accept that",
 			a.For, formatPeriod(ms), price)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/base/bounded"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 )
 
 // Camera waits for the next frame, and returns it as JPEG or PNG with its capture time.
@@ -51,7 +52,7 @@ func FileCamera(path string) Camera {
 				}
 				old = current
 			}
-			err = sleep(ctx, 20*time.Millisecond)
+			err = ctxtime.Sleep(ctx, 20*time.Millisecond)
 		}
 		return nil, time.Time{}, err
 	}

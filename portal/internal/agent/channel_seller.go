@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/portal/internal/direct"
@@ -92,8 +93,8 @@ func openSeller(d *Device) (s *seller, err error) {
 		Device: d, client: client.New(d.Portal), scheme: auth.RealApp(), log: loggerOrDiscard(d.Logger),
 		channels: make(map[market.ID]*sellerChannel), readingArrived: make(chan struct{}),
 		closeSemaphore: make(chan struct{}, 1), claimSemaphore: make(chan struct{}, 1),
-		feeWarning: rate.Sometimes{Interval: time.Minute},
 		tunnels: paywall.NewTunnels(), tunnelLimiter: rate.NewLimiter(tunnelsPerSecond, tunnelsPerSecond),
+		feeWarning: rate.Sometimes{Interval: time.Minute},
 	}
 	if d.Owner != nil {
 		s.ownerKey = s.scheme.Public(*d.Owner)
@@ -157,7 +158,7 @@ func (s *seller) connect(ctx context.Context) error {
 
 // repeat runs a step until ctx ends. It continues after every error, because the stored promises must still be claimed.
 func (s *seller) repeat(ctx context.Context, pause time.Duration, failure string, step func() error) {
-	for last := ""; ctx.Err() == nil; _ = sleep(ctx, pause) {
+	for last := ""; ctx.Err() == nil; _ = ctxtime.Sleep(ctx, pause) {
 		err := step()
 		if err != nil && ctx.Err() == nil && err.Error() != last {
 			s.log.Warn(failure+"; retrying", "error", err)

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/seal"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -44,10 +45,7 @@ func (p *deviceRunner) deliverKeys(ctx context.Context) error {
 			continue
 		}
 		p.Logger.Warn("cannot fetch auction winners from the portal; retrying", "error", err)
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-		}
+		_ = ctxtime.Sleep(ctx, time.Second)
 	}
 	return nil
 }

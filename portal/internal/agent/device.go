@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -130,7 +131,7 @@ func (p *deviceRunner) run(ctx context.Context, group *errgroup.Group) error {
 		s.start(ctx, group, p.endpoint)
 	}
 	for err := p.registerAndConnect(ctx); err != nil; err = p.registerAndConnect(ctx) {
-		if !resumed || !isOutage(err) || sleep(ctx, time.Second) != nil {
+		if !resumed || !isOutage(err) || ctxtime.Sleep(ctx, time.Second) != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
 	}

@@ -8,10 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/bits"
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/arith"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -116,7 +116,7 @@ func (p *deviceRunner) publishTerms(ctx context.Context) error {
 	if p.Gateway != nil && *p.Gateway != d.Gateway {
 		changes = append(changes, &market.GatewaySet{Device: p.device, Gateway: *p.Gateway})
 	}
-	minHours := uint16(min(prorate(uint64(t.MinUnits), t.UnitMS, msPerHour), math.MaxUint16))
+	minHours := uint16(min(arith.MulDivUp(uint64(t.MinUnits), t.UnitMS, msPerHour), math.MaxUint16))
 	hourly := liveTerms{Kind: "live", MinUnits: minHours, UnitPrice: p.Hour, UnitMS: msPerHour}
 	if p.StopHourly && t.Kind == "live" {
 		hourly.UnitPrice = market.NotForSale
@@ -148,28 +148,17 @@ func (p *deviceRunner) logTerms(ctx context.Context, d ownerTerms, t liveTerms) 
 			return err
 		}
 	}
-	reserve := max(d.MinPrice, prorate(d.HourPrice, d.Term, msPerHour))
+	reserve := max(d.MinPrice, arith.MulDivUp(d.HourPrice, d.Term, msPerHour))
 	p.Logger.Info(fmt.Sprintf("offered at auction from %d tokens for %s", reserve, formatPeriod(d.Term)))
 	if t.Kind != "live" || t.UnitMS == 0 || t.UnitPrice == market.NotForSale {
 		return nil
 	}
 	// Warn if an auction sells access far below the hourly price, unless the owner set the duration of access explicitly.
-	if cost := prorate(t.UnitPrice, d.Term, t.UnitMS); reserve < cost/10 && p.Term == 0 {
+	if cost := arith.MulDivUp(t.UnitPrice, d.Term, t.UnitMS); reserve < cost/10 && p.Term == 0 {
 		p.Logger.Warn(fmt.Sprintf("a bid of %d tokens can win %s of access, worth %d tokens at the hourly price: "+
 			"raise --min-price or shorten --term", reserve, formatPeriod(d.Term), cost))
 	}
 	return nil
-}
-
-// prorate returns amount*ms/unitMS, rounded up. The result saturates on overflow.
-func prorate(amount, ms, unitMS uint64) uint64 {
-	high, low := bits.Mul64(amount, ms)
-	low, carry := bits.Add64(low, unitMS-1, 0)
-	if high+carry >= unitMS {
-		return math.MaxUint64
-	}
-	q, _ := bits.Div64(high+carry, low, unitMS)
-	return q
 }
 
 // formatPeriod formats a duration in ms.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -147,7 +148,7 @@ func (d *Driver) Pay(ctx context.Context, x market.ID) (c Charging, _ error) {
 	}
 	s, err := v.fetchDriverSession(ctx, x, a.Number)
 	for err == nil && s.occupiesConnector() {
-		if err = sleep(ctx, sessionPollInterval); err == nil {
+		if err = ctxtime.Sleep(ctx, sessionPollInterval); err == nil {
 			s, err = v.fetchChargingSession(ctx, x)
 		}
 	}

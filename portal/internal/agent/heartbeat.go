@@ -10,6 +10,7 @@ import (
 
 	paho "github.com/eclipse/paho.mqtt.golang"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -78,7 +79,7 @@ func (h *heartbeat) stallsExplainDelay(period span, limitMS uint64) bool {
 // watchProcess records a heartbeat every heartbeatPeriod until ctx ends. It uses no network, so it detects only the
 // stalls of this process.
 func (h *heartbeat) watchProcess(ctx context.Context) {
-	for sleep(ctx, heartbeatPeriod) == nil {
+	for ctxtime.Sleep(ctx, heartbeatPeriod) == nil {
 		h.beat(false)
 	}
 }
@@ -101,7 +102,7 @@ func (h *heartbeat) watchBroker(ctx context.Context, address string, edit ...fun
 		return false
 	}
 	topic := feed.Topic(market.ID{}, "heartbeat")
-	for failed := false; !failed || sleep(ctx, time.Second) == nil; failed = true {
+	for failed := false; !failed || ctxtime.Sleep(ctx, time.Second) == nil; failed = true {
 		o := mqttOptions(broker).SetAutoReconnect(false).SetKeepAlive(10 * time.Second)
 		for _, f := range edit {
 			f(o)
@@ -109,7 +110,7 @@ func (h *heartbeat) watchBroker(ctx context.Context, address string, edit ...fun
 		c := paho.NewClient(o)
 		for up := completes(c.Connect()); up && completes(c.Subscribe(topic, 0, nil)); failed = false {
 			h.beat(failed)
-			up = completes(c.Unsubscribe(topic)) && sleep(ctx, heartbeatPeriod) == nil
+			up = completes(c.Unsubscribe(topic)) && ctxtime.Sleep(ctx, heartbeatPeriod) == nil
 		}
 		c.Disconnect(0)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/edgebft/edgebft/internal/base/arith"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -172,7 +173,7 @@ func (a *arrivalLog) irregularity(s *service, limitMS, margin uint64) (reason st
 func (a *arrivalLog) declineReason(s *service) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	limit := prorate(s.IntervalMS, 5, 4)
+	limit := arith.MulDivUp(s.IntervalMS, 5, 4)
 	if reason, _ := a.irregularity(s, limit, 2); reason != "" {
 		return reason
 	}
@@ -200,7 +201,7 @@ func (a *arrivalLog) leaveReason(s *service, selected bool) string {
 		return latest[len(latest)-1].defect(s)
 	}
 	if !selected {
-		reason, _ := a.irregularity(s, prorate(s.IntervalMS, 5, 4), 2)
+		reason, _ := a.irregularity(s, arith.MulDivUp(s.IntervalMS, 5, 4), 2)
 		return reason
 	}
 	if reason, misses := a.irregularity(s, gap, 1); misses >= missesBeforeLeaving {

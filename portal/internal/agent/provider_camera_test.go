@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/base/warn"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -56,13 +57,13 @@ func TestProviderSendsEachFrameToAllDueServicesAndReportsAStoppedCamera(t *testi
 			}
 		}
 		go func() { _ = w.sendFrames(t.Context(), func(topic string, _ []byte) { published <- topic }) }()
-		require.NoError(t, sleep(t.Context(), time.Second))
+		require.NoError(t, ctxtime.Sleep(t.Context(), time.Second))
 		w.mu.Lock()
 		w.providedServices[market.ID{2}] = new(providedService)
 		w.mu.Unlock()
 		for i := range 3 {
 			frames <- []byte{byte(i)}
-			require.NoError(t, sleep(t.Context(), defaultFrameIntervalMS*time.Millisecond))
+			require.NoError(t, ctxtime.Sleep(t.Context(), defaultFrameIntervalMS*time.Millisecond))
 		}
 		require.Len(t, published, 6)
 		require.Empty(t, logged)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -246,7 +247,7 @@ func TestIdleProviderWatchesAFileCameraContinuously(t *testing.T) {
 		w := newProvider(&Provider{Camera: FileCamera(path)}, &party{brokerClient: brokerClient{log: loggerOrDiscard(nil)}})
 		go func() { _ = w.sendFrames(t.Context(), nil) }()
 		for i := range 10 {
-			require.NoError(t, sleep(t.Context(), 1300*time.Millisecond))
+			require.NoError(t, ctxtime.Sleep(t.Context(), 1300*time.Millisecond))
 			write(i + 1)
 		}
 		synctest.Wait()
@@ -263,7 +264,7 @@ func TestIdleProviderOnlySamplesOtherCameras(t *testing.T) {
 		camera := func(context.Context) ([]byte, time.Time, error) { return img, time.Now(), nil }
 		w := newProvider(&Provider{Camera: camera}, new(party))
 		go func() { _ = w.sendFrames(t.Context(), nil) }()
-		require.NoError(t, sleep(t.Context(), 2*offerRefreshInterval-time.Second))
+		require.NoError(t, ctxtime.Sleep(t.Context(), 2*offerRefreshInterval-time.Second))
 		synctest.Wait()
 		require.Len(t, w.sourceArrivals.arrivals, minArrivals+capturesPerSample)
 		require.Empty(t, w.sourceArrivals.declineReason(&service{IntervalMS: 500, UptimeBps: fullQualityBps}))

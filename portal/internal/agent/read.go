@@ -14,6 +14,7 @@ import (
 
 	paho "github.com/eclipse/paho.mqtt.golang"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/base/safecsv"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -71,9 +72,7 @@ func (s *buyerSession) saveReadings(ctx context.Context, object market.ID, b Bou
 			}
 		}
 		left := time.Duration(max(b.Until, now.currentTime())-now.currentTime()) * time.Millisecond
-		select {
-		case <-time.After(min(max(left, 100*time.Millisecond), time.Minute)):
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, min(max(left, 100*time.Millisecond), time.Minute)) != nil {
 			if err := context.Cause(ctx); !errors.Is(err, context.Canceled) {
 				return err
 			}

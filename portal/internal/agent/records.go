@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -148,12 +149,7 @@ func awaitRetry(ctx context.Context, failure error) error {
 	if p := (*client.Problem)(nil); errors.As(failure, &p) {
 		wait = max(wait, p.Retry)
 	}
-	select {
-	case <-time.After(wait):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return ctxtime.Sleep(ctx, wait)
 }
 
 // isNotFound reports whether err means that the portal has no such record.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/invite"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -105,10 +106,7 @@ func (r *Registrar) Run(ctx context.Context) (err error) {
 	for ctx.Err() == nil {
 		if err := d.serve(ctx); err != nil && ctx.Err() == nil {
 			r.Logger.Warn("cannot process enrolments; retrying", "error", err)
-			select {
-			case <-time.After(time.Second):
-			case <-ctx.Done():
-			}
+			_ = ctxtime.Sleep(ctx, time.Second)
 		}
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -128,7 +129,7 @@ func (r *tradeRound) serveWithFaults(w http.ResponseWriter, q *http.Request) {
 		<-q.Context().Done()
 		return
 	case "delay":
-		_ = sleep(q.Context(), 1900*time.Millisecond)
+		_ = ctxtime.Sleep(q.Context(), 1900*time.Millisecond)
 	}
 	if streams {
 		r.serveCorrectly(w, q)
@@ -163,7 +164,7 @@ func (r *tradeRound) falsify(field string) string {
 }
 
 func (r *tradeRound) forgeEvents(w http.ResponseWriter, q *http.Request) {
-	for sleep(q.Context(), 2*time.Second) == nil {
+	for ctxtime.Sleep(q.Context(), 2*time.Second) == nil {
 		r.mu.Lock()
 		object := "junk"
 		if len(r.auctions) > 0 && r.IntN(8) != 0 {

@@ -11,6 +11,7 @@ import (
 
 	paho "github.com/eclipse/paho.mqtt.golang"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -180,7 +181,7 @@ func (p *party) login(ctx context.Context, source market.ID, at brokerInfo, edit
 // awaitSubscription retries until the broker grants a subscription. It returns false if the connection or ctx ends.
 func awaitSubscription(ctx context.Context, c paho.Client, topic string, receive paho.MessageHandler) bool {
 	for awaitSubscribeResult(c.Subscribe(topic, 0, receive)) != nil {
-		if sleep(ctx, time.Second) != nil || !c.IsConnectionOpen() {
+		if ctxtime.Sleep(ctx, time.Second) != nil || !c.IsConnectionOpen() {
 			return false
 		}
 	}
@@ -198,7 +199,7 @@ func (p *party) loginAs(
 	s.adjustClock(p.ledgerTimeNow(), time.Now(), time.Now())
 	for {
 		c, err := s.connect(ctx, edit...)
-		if err == nil || sleep(ctx, devicePollInterval) != nil {
+		if err == nil || ctxtime.Sleep(ctx, devicePollInterval) != nil {
 			return c
 		}
 		p.log.Error("cannot connect to the broker; retrying", "error", err)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/arith"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -32,7 +33,7 @@ const (
 )
 
 // saturatingMul multiplies, and saturates on overflow.
-func saturatingMul(a, b uint64) uint64 { return prorate(a, b, 1) }
+func saturatingMul(a, b uint64) uint64 { return arith.MulDivUp(a, b, 1) }
 
 // unverifiableReason returns why a service cannot be verified reliably, or "". In such a service, even a correct
 // provider or voter could lose stake, regardless of its configured limits. Service.Post does not create such terms for
@@ -82,7 +83,7 @@ func (p *Provider) stakeFor(s *service) uint64 {
 // totalFine returns the total fine for n epochs. The fine for one epoch is HoldRate times the epoch's length in hours,
 // rounded up to whole hours.
 func (s *service) totalFine(n uint64) uint64 {
-	return saturatingMul(s.HoldRate, n*prorate(1, uint64(s.EpochMS), pricingUnitMS))
+	return saturatingMul(s.HoldRate, n*arith.MulDivUp(1, uint64(s.EpochMS), pricingUnitMS))
 }
 
 // priceFor returns the price of one epoch of a service, rounded up.
@@ -91,7 +92,7 @@ func (p *Provider) priceFor(s *service) uint64 {
 	if per == 0 && (!s.Hire || epoch <= pricingUnitMS) {
 		return p.Price
 	}
-	return prorate(p.Price, epoch, cmp.Or(per, pricingUnitMS))
+	return arith.MulDivUp(p.Price, epoch, cmp.Or(per, pricingUnitMS))
 }
 
 // declineReason returns why the provider declines a service's terms, or "".

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -269,10 +270,7 @@ func (p *party) serviceEvents(ctx context.Context, applied uint64) <-chan client
 					return
 				}
 			}
-			select {
-			case <-time.After(time.Second):
-			case <-ctx.Done():
-			}
+			_ = ctxtime.Sleep(ctx, time.Second)
 		}
 	}()
 	return out

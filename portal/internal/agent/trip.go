@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/base/disk"
 	"github.com/edgebft/edgebft/portal/internal/epcis"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -66,7 +67,7 @@ func (t *Trip) Ship(ctx context.Context) error {
 	}
 	for i := 0; err == nil && i < len(t.Celsius); i++ {
 		// Wait at least 1 ms. Two reports with the same temperature and the same timestamp would count as one event.
-		if err = sleep(ctx, max(t.Pause, time.Millisecond)); err == nil {
+		if err = ctxtime.Sleep(ctx, max(t.Pause, time.Millisecond)); err == nil {
 			err = t.anchorStep(ctx, w, market.SensorReporting, t.Celsius[i])
 		}
 	}

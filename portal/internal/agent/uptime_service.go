@@ -6,13 +6,15 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/edgebft/edgebft/internal/base/arith"
 )
 
 // defaultSlotMS is the expected time between readings if a service names no interval.
 const defaultSlotMS = 500
 
 // maxGapMS returns the longest tolerated time between two readings. A longer gap counts as downtime.
-func maxGapMS(intervalMS uint64) uint64 { return prorate(intervalMS, 3, 2) }
+func maxGapMS(intervalMS uint64) uint64 { return arith.MulDivUp(intervalMS, 3, 2) }
 
 // serviceTally is the part of a tally that depends on a service's interval and providers.
 type serviceTally struct {

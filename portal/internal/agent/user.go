@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -106,16 +107,6 @@ func (v *portalSession) wallTime(ms uint64) time.Time {
 	return time.UnixMilli(v.Origin.UnixMilli() + int64(min(ms, 1<<60)))
 }
 
-// sleep waits for d. It returns an error if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
 // repeatEvery calls step until it fails or ctx ends, with a pause between the calls (default: 1 s).
 func repeatEvery(ctx context.Context, pause time.Duration, step func() error) error {
 	if pause == 0 {
@@ -125,7 +116,7 @@ func repeatEvery(ctx context.Context, pause time.Duration, step func() error) er
 		if err := step(); err != nil {
 			return ignoreCancellation(ctx, err)
 		}
-		if sleep(ctx, pause) != nil {
+		if ctxtime.Sleep(ctx, pause) != nil {
 			return nil
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/internal/frameimage"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -105,7 +106,7 @@ func (v *Verifier) Run(ctx context.Context) error {
 		if err := w.step(ctx); err != nil || !w.idle {
 			return err
 		}
-		return sleep(ctx, idlePollInterval)
+		return ctxtime.Sleep(ctx, idlePollInterval)
 	})
 	cancel()
 	w.tasks.Wait()

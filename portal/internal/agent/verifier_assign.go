@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -221,7 +222,7 @@ func (w *verifier) revealPendingVotes(ctx context.Context, list []service) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxRevealWait+5*time.Second)
 	defer cancel()
 	limit := w.ledgerTimeNow() + uint64(maxRevealWait.Milliseconds())
-	for first, waiting := true, true; waiting && (first || sleep(ctx, time.Second) == nil); first = false {
+	for first, waiting := true, true; waiting && (first || ctxtime.Sleep(ctx, time.Second) == nil); first = false {
 		waiting = false
 		w.observations.list = slices.DeleteFunc(w.observations.list, func(o observation) (done bool) {
 			i := slices.IndexFunc(list, func(s service) bool { return s.Service == o.Service })

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/internal/ocpp"
 )
 
@@ -85,7 +86,7 @@ func (w *wallbox) callWithRetry(ctx context.Context, action string, request, int
 		if refusal := (*ocpp.Error)(nil); err == nil || errors.As(err, &refusal) && refusal.Code != ocpp.InternalError {
 			return err
 		}
-		if err := sleep(ctx, time.Second); err != nil {
+		if err := ctxtime.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
 	}
@@ -111,7 +112,7 @@ func (w *wallbox) charge(ctx context.Context, s *session) error {
 		if v.Token.Status != ocpp.Unknown {
 			break
 		}
-		if err := sleep(ctx, time.Second); err != nil { // the portal is unreachable
+		if err := ctxtime.Sleep(ctx, time.Second); err != nil { // the portal is unreachable
 			return err
 		}
 	}
@@ -149,7 +150,7 @@ func (w *wallbox) charge(ctx context.Context, s *session) error {
 		if e.Type == ocpp.Ended {
 			return w.reportConnectorStatus(ctx, s, "Available", e.Timestamp)
 		}
-		if err := sleep(ctx, w.Real/updatesPerCharge); err != nil {
+		if err := ctxtime.Sleep(ctx, w.Real/updatesPerCharge); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 )
 
@@ -115,9 +116,7 @@ func (m *mosquitto) run(err error) {
 			lastLogged = err.Error()
 			m.Logger.Warn("no connection to mosquitto; retrying", "address", m.Mosquitto.Host, "error", lastLogged)
 		}
-		select {
-		case <-time.After(retryInterval):
-		case <-m.ctx.Done():
+		if ctxtime.Sleep(m.ctx, retryInterval) != nil {
 			return
 		}
 		err = m.connect()
@@ -190,9 +189,7 @@ func (m *mosquitto) reconcileLoop() error {
 		case <-m.ctx.Done():
 			return nil
 		}
-		select {
-		case <-time.After(minReconcileInterval):
-		case <-m.ctx.Done():
+		if ctxtime.Sleep(m.ctx, minReconcileInterval) != nil {
 			return nil
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/mochi-mqtt/server/v2/packets"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -155,9 +156,7 @@ func (m *mosquitto) connectClient(s Session, c net.Conn, p *packets.Packet) (g *
 		} else if !errors.Is(err, errUnreachable) {
 			return nil, nil, nil, err
 		}
-		select {
-		case <-time.After(retryInterval):
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, retryInterval) != nil {
 			return nil, nil, nil, err
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/gorilla/websocket"
+
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 )
 
 const (
@@ -37,12 +39,10 @@ func (c *conn) keepAlive(ctx context.Context) {
 	c.SetPongHandler(extend)
 	go func() {
 		for {
-			select {
-			case <-time.After(peerTimeout):
-				_ = c.WriteControl(websocket.PingMessage, nil, time.Now().Add(peerTimeout))
-			case <-ctx.Done():
+			if ctxtime.Sleep(ctx, peerTimeout) != nil {
 				return
 			}
+			_ = c.WriteControl(websocket.PingMessage, nil, time.Now().Add(peerTimeout))
 		}
 	}()
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/server/followhost"
@@ -89,9 +90,7 @@ func (l *Link) requestBlocks() {
 			ctx, cancel := context.WithTimeout(l.stopCtx, blockRequestTimeout)
 			_, _ = l.invoke(ctx, market.NewRead(market.NewQuery(market.QueryRoot))) // the loop retries
 			cancel()
-			select {
-			case <-time.After(blockRequestPeriod):
-			case <-l.stopCtx.Done():
+			if ctxtime.Sleep(l.stopCtx, blockRequestPeriod) != nil {
 				return
 			}
 		}

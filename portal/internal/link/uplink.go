@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/internal/base/httpserver"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/contract/batcher"
@@ -227,12 +228,10 @@ func (u *uplink) startProbing() {
 	go func() {
 		defer u.client.CloseIdleConnections()
 		for {
-			select {
-			case <-time.After(probePeriod):
-				u.updateState()
-			case <-u.link.stopCtx.Done():
+			if ctxtime.Sleep(u.link.stopCtx, probePeriod) != nil {
 				return
 			}
+			u.updateState()
 		}
 	}()
 }

@@ -4,11 +4,10 @@ package page
 
 import (
 	"cmp"
-	"math"
-	"math/bits"
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/arith"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -25,13 +24,7 @@ func hasVersion5Rules(v *ledger.View) bool { return v.Param(market.RulesVersion)
 // costAtHourlyPrice returns the cost of a duration in milliseconds at a price per hour. The result is rounded up, and
 // saturates on overflow.
 func costAtHourlyPrice(price, ms uint64) uint64 {
-	high, low := bits.Mul64(price, ms)
-	low, carry := bits.Add64(low, hourMS-1, 0)
-	if high+carry >= hourMS {
-		return math.MaxUint64
-	}
-	cost, _ := bits.Div64(high+carry, low, hourMS)
-	return cost
+	return arith.MulDivUp(price, ms, hourMS)
 }
 
 // period is a duration as a whole number of one unit. It is exact, because a duration that a user pays for must not be

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/ctxtime"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -62,10 +63,7 @@ func (p *Peers) Repeat(pause time.Duration, task func(context.Context)) {
 	p.tasks.Go(func() {
 		for p.stopCtx.Err() == nil {
 			task(p.stopCtx)
-			select {
-			case <-time.After(pause):
-			case <-p.stopCtx.Done():
-			}
+			_ = ctxtime.Sleep(p.stopCtx, pause)
 		}
 	})
 }
