@@ -7,6 +7,7 @@ import (
 
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
+	"github.com/edgebft/edgebft/internal/contract/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -138,7 +139,7 @@ func (c *instance) Request(e *protocols.Envelope, m *abstract.Req) {
 	}
 	c.hold(m)
 	c.batch.Add(m)
-	if m.BundleBytes() >= minUnmergedBundleBytes {
+	if wrapper.BundleSize(m.Request.Op) >= minUnmergedBundleBytes {
 		c.Flush()
 	}
 }

@@ -9,7 +9,9 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/internal/contract/batcher"
 	"github.com/edgebft/edgebft/workloads"
+	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // Two values tie if their relative difference is at most noiseTolerance. The same tolerance decides whether a curve is
@@ -91,8 +93,20 @@ func peakOf(groups []*Group) *measurement {
 // saturatesGateways reports whether further devices would only wait in a portal or gateway, or be refused.
 func (g *Group) saturatesGateways() bool {
 	s, options := g.Scenario, g.Scenario.Gateways.Options()
-	devices := options.SaturatingDevices()
+	devices := saturatingDevices(&options)
 	return devices > 0 && s.Workload.Kind == workloads.Closed && s.Workload.Think == 0 && s.Clients >= devices
+}
+
+// saturatingDevices returns how many devices of a closed loop fill the queues of portals, or twice the windows of
+// pipelined gateways. More devices cannot raise the goodput. It returns 0 for other gateways.
+func saturatingDevices(o *gateway.Options) int {
+	switch {
+	case o.Portals:
+		return o.Count * batcher.MaxQueued
+	case o.Pipelined:
+		return o.Count * 2 * batcher.WindowSize * o.Batch
+	}
+	return 0
 }
 
 // StillRising reports whether a heavier load might give a higher rate. That is the case if the heaviest load of the

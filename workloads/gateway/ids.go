@@ -10,18 +10,6 @@ import (
 // windowSize is the number of requests that a gateway may have in flight with Options.Edge or Options.Pipelined.
 const windowSize = batcher.WindowSize
 
-// SaturatingDevices returns how many devices of a closed loop fill the queues of portals, or twice the windows of
-// pipelined gateways. More devices cannot raise the goodput. It returns 0 for other gateways.
-func (o *Options) SaturatingDevices() int {
-	switch {
-	case o.Portals:
-		return o.Count * batcher.MaxQueued
-	case o.Pipelined:
-		return o.Count * 2 * windowSize * o.Batch
-	}
-	return 0
-}
-
 // First is the ID of the first gateway with one request in flight. Gateways are protocol clients, with higher IDs than
 // all other clients.
 const First = protocols.FirstClient + 1<<20
