@@ -5,9 +5,11 @@ package edgebft_test
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/edgebft/edgebft"
+	"github.com/edgebft/edgebft/workloads"
 )
 
 // Run takes the text of a scenario file, and returns the result as Go values.
@@ -71,4 +73,34 @@ clients: [cellar]
 	}
 	fmt.Println(out.Result.Topology, time.Duration(out.Result.LatencyMS.P50).Round(10*time.Millisecond))
 	// Output: cellar 50ms
+}
+
+// An application is one function over a Store, which provides rollback, snapshots and state transfer. Here the clients
+// compete for seats while a replica loses its disk. Quorum executes speculatively, so the Store also rolls back.
+func ExampleStore() {
+	reserve := func(s *edgebft.Store, seat []byte) []byte {
+		key := "seats/" + string(seat)
+		if s.Get(key) != nil {
+			return []byte("taken")
+		}
+		s.Put(key, []byte("reserved"))
+		return []byte("yours")
+	}
+	randomSeat := func(r *rand.Rand) []byte { return fmt.Append(nil, r.IntN(500)) }
+	app := edgebft.NewStoreApplication("seats", reserve, nil, randomSeat)
+
+	program := edgebft.Program{Applications: []workloads.App{app}}
+	out, err := program.Run(context.Background(), `
+protocol: quorum
+clients: 4
+workload: {app: seats, think: 20ms}
+duration: 3s
+faults: [{kind: crash, nodes: [1], at: 1s, for: 500ms, disk: wipe}]
+`)
+	if err != nil {
+		panic(err)
+	}
+	safety := out.Result.Safety
+	fmt.Println("equal state roots:", safety.Root, "linearizable:", safety.Linearizable)
+	// Output: equal state roots: true linearizable: true
 }

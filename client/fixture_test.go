@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -106,7 +107,9 @@ func (c cluster) path(name string) string { return filepath.Join(c.dir, "edgebft
 
 func (c cluster) command(line string) *exec.Cmd {
 	self, err := os.Executable()
-	require.NoError(c.t, err)
+	if err != nil {
+		panic(err)
+	}
 	cmd := exec.Command(self, strings.Fields(line)...)
 	cmd.Args[0], cmd.Dir, cmd.Stderr = programName, c.dir, new(bytes.Buffer)
 	return cmd
@@ -118,6 +121,26 @@ func (c cluster) run(line string) []byte {
 	out, err := cmd.Output()
 	require.NoError(c.t, err, "%s: %s%s", line, out, cmd.Stderr)
 	return out
+}
+
+// startCounterCluster starts a cluster for an example, which has no testing.T. It returns the directory of an identity.
+func startCounterCluster() (identity string, stop func()) {
+	dir, err := os.MkdirTemp("", "example")
+	if err != nil {
+		log.Fatal(err)
+	}
+	c := cluster{dir: dir}
+	run := func(line string) {
+		cmd := c.command(line)
+		if err := cmd.Run(); err != nil {
+			log.Fatalf("%s: %v: %s", line, err, cmd.Stderr)
+		}
+	}
+	run("cluster up --fsync never --protocol chain --workload counter")
+	return c.path("clients-0"), func() {
+		run("cluster down")
+		_ = os.RemoveAll(dir)
+	}
 }
 
 func timeoutContext(t testing.TB) context.Context {
