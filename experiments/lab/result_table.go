@@ -60,8 +60,14 @@ func printResult(w IO, r *result.Result) error {
 	rows = append(rows, instanceRows(r)...)
 	rows = append(rows, gossipRows(r.Gossip)...)
 	if c := r.Counters; c["gateway_requests"] > 0 {
-		rows = append(rows, []string{"gateways", fmt.Sprintf("%d transactions in %d requests; devices timed out %d times, had %d replies verified and detected %d false replies",
-			c["gateway_transactions"], c["gateway_requests"], c["gateway_silent"], c["gateway_checks"], c["gateway_lies"])})
+		text := fmt.Sprintf("%d transactions in %d requests; devices timed out %d times",
+			c["gateway_transactions"], c["gateway_requests"], c["gateway_silent"])
+		if r.Shape != nil && r.Shape.Portals > 0 {
+			rows = append(rows, []string{"portals", text})
+		} else {
+			text += fmt.Sprintf(", had %d replies verified and detected %d false replies", c["gateway_checks"], c["gateway_lies"])
+			rows = append(rows, []string{"gateways", text})
+		}
 	}
 	rows = append(rows, [][]string{
 		{"messages, bytes per request", formatShort(r.Cost.MsgsPerReq) + ", " + formatShort(r.Cost.BytesPerReq)},

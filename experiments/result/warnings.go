@@ -52,13 +52,15 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	}
 	if c := r.Contention; r.InstanceChanges > 0 && slices.Contains(e.BaseInstances, "quorum") && s.Gateways == nil &&
 		c != nil && c.Overlap.Float() > 1 {
-		warn("instance switches without a fault: Quorum aborts under contention, so it needs one client or gateways.count: 1", nil)
+		warn("instance switches without a fault: Quorum aborts under contention, so it needs one client or a portal (--portals 1)", nil)
 	} else if r.InstanceChanges > 0 {
 		warn("instance switches without a fault, caused by contention or by a timeout", durationKeys(e, instanceSwitchTimeoutOptions))
 	}
 	if l.numResent*100 > l.Offered*maxResentPercent {
 		keys := durationKeys(e, resendTimeoutOptions)
 		switch {
+		case s.Gateways.Options().Portals:
+			keys = []string{"portal.timeout"}
 		case s.Gateways != nil: // the measured requests come from devices
 			keys = []string{"gateways.patience"}
 		case len(e.Instances) > 0:

@@ -63,10 +63,11 @@ func (x *run) resourceDoublings() []resourceDoubling {
 	}
 	g.Batch *= 2
 	if g.Count > 0 && g.Check() == nil {
-		list = append(list, resourceDoubling{
-			resource: "window", description: "gateways.batch",
-			changeScenario: doubleGatewayBatch,
-		})
+		key := "gateways.batch"
+		if g.Portals {
+			key = "portal.batch"
+		}
+		list = append(list, resourceDoubling{resource: "window", description: key, changeScenario: doubleGatewayBatch})
 	}
 	return list
 }

@@ -25,8 +25,8 @@ var portalKeys = [][2]string{
 	{"portal.timeout", "gateways.patience"},
 }
 
-// expandPortalSection moves the values of the section "portal" to "gateways". The section implies one portal, unless
-// the document gives a number. With "portals: 0", it has no effect.
+// expandPortalSection moves the values of the section "portal" to "gateways". The section implies that the scenario
+// has portals. With "portals: 0", it has no effect.
 func expandPortalSection(doc *strict.Document) error {
 	section := doc.At("portal")
 	if section == nil {
@@ -40,18 +40,26 @@ func expandPortalSection(doc *strict.Document) error {
 	if count != nil && count.Node.Value == "0" {
 		return nil
 	}
+	var implied [][2]string
 	mode := doc.At("gateways.mode")
 	switch {
 	case mode != nil && strings.HasPrefix(mode.Node.Value, "portal"):
 	case mode != nil || count == nil && doc.Has("gateways.count") && !doc.Has("federation"):
 		return doc.Errorf("portal", "the scenario has device gateways, not portals; configure them under gateways")
 	case count == nil:
-		if err := doc.SetNode("portals", section.Scalar("1").Node, ""); err != nil {
-			return err
-		}
+		// The number of portals stays open, because some commands have their own default.
+		implied = [][2]string{{"gateways.mode", "portal"}, {"gateways.place", "replicas"}, {"workload.app", "market"}}
 	}
 	for _, names := range portalKeys {
 		if err := expandShorthand(doc, names[0], names[1], ""); err != nil {
+			return err
+		}
+	}
+	for _, pair := range implied {
+		if doc.Has(pair[0]) {
+			continue
+		}
+		if err := doc.SetNode(pair[0], section.Scalar(pair[1]).Node, ""); err != nil {
 			return err
 		}
 	}
@@ -71,7 +79,7 @@ func displacedPortalKeys(override string) (keys []string) {
 }
 
 func portalSchema() map[string]any {
-	schema := strict.JSONSchema(portalSection{}, "", "settings of the portals; implies one portal if portals is left out")
+	schema := strict.JSONSchema(portalSection{}, "", "settings of the portals; without the key portals, there is one portal")
 	delete(schema, "$schema")
 	delete(schema, "title")
 	return schema
