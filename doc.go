@@ -43,6 +43,7 @@
 //   - experiments/explore: the randomised search for invariant violations
 //   - client: calls the application of a running cluster
 //   - portal/client: the client of the marketplace's HTTP API
+//   - portal/payer: an HTTP transport that pays devices for calls
 //
 // The remaining packages implement the included protocols and commands. Most extensions do not need them.
 package edgebft
