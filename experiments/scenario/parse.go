@@ -7,6 +7,7 @@ import (
 
 	"github.com/edgebft/edgebft/abstract/composition"
 	"github.com/edgebft/edgebft/internal/base/strict"
+	"github.com/edgebft/edgebft/internal/cluster/portalkey"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
 )
 
@@ -40,7 +41,6 @@ var displacedKeys = [][2]string{
 	{"portals=", "gateways.count"},
 	{"portals=0", "gateways"},
 	{"gateways=", "portals"},
-	{"gateways=", "portal"},
 	{"interval=", "workload.rate"},
 	{"interval=", "workload.kind"},
 	{"workload.rate=", "interval"},
@@ -62,7 +62,8 @@ var displacedKeys = [][2]string{
 
 // Displaced returns the keys that an override of the form key=value removes, because they would contradict it.
 func Displaced(override string) []string {
-	keys := displacedPortalKeys(override)
+	key, _, _ := strings.Cut(override, "=")
+	keys := portalkey.Displaced(key)
 	for _, x := range displacedKeys {
 		if strings.HasPrefix(override, x[0]) {
 			keys = append(keys, x[1])

@@ -6,23 +6,16 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/internal/base/strict"
+	"github.com/edgebft/edgebft/internal/cluster/portalkey"
 )
 
 // portalSection defines the keys of the section "portal". They are other names for keys of "gateways", under which
 // results record them.
 type portalSection struct {
 	Place   string          `key:"place" enum:"own,replicas" doc:"replicas (if left out): each portal shares a replica's board and fails with it; own: each portal has its own board"`
-	Batch   int             `key:"batch" min:"1" max:"4096" doc:"maximum number of transactions in one HTTP request of a concentrator"`
+	Batch   int             `key:"batch" min:"1" max:"1024" doc:"maximum number of transactions in one HTTP request of a concentrator"`
 	Delay   strict.Duration `key:"delay" max:"3600000000000" doc:"time for which a concentrator collects transactions; 0 if left out"`
 	Timeout strict.Duration `key:"timeout" min:"1" max:"3600000000000" doc:"devices fail over to the next portal after twice this time without an answer"`
-}
-
-// portalKeys pairs each key of the section "portal" with the key that it stands for.
-var portalKeys = [][2]string{
-	{"portal.place", "gateways.place"},
-	{"portal.batch", "gateways.batch"},
-	{"portal.delay", "gateways.delay"},
-	{"portal.timeout", "gateways.patience"},
 }
 
 // expandPortalSection moves the values of the section "portal" to "gateways". The section implies that the scenario
@@ -31,6 +24,9 @@ func expandPortalSection(doc *strict.Document) error {
 	section := doc.At("portal")
 	if section == nil {
 		return nil
+	}
+	if doc.Has("portal.count") || !section.IsMap() && section.Node.Tag == "!!int" {
+		return section.Errorf("the key for the number of portals is portals, for example portals: 2")
 	}
 	if err := section.Decode(new(portalSection)); err != nil {
 		return err
@@ -44,14 +40,14 @@ func expandPortalSection(doc *strict.Document) error {
 	mode := doc.At("gateways.mode")
 	switch {
 	case mode != nil && strings.HasPrefix(mode.Node.Value, "portal"):
-	case mode != nil || count == nil && doc.Has("gateways.count") && !doc.Has("federation"):
+	case mode != nil:
 		return doc.Errorf("portal", "the scenario has device gateways, not portals; configure them under gateways")
 	case count == nil:
 		// The number of portals stays open, because some commands have their own default.
 		implied = [][2]string{{"gateways.mode", "portal"}, {"gateways.place", "replicas"}, {"workload.app", "market"}}
 	}
-	for _, names := range portalKeys {
-		if err := expandShorthand(doc, names[0], names[1], ""); err != nil {
+	for _, alias := range portalkey.Aliases {
+		if err := expandShorthand(doc, alias.Key, alias.Recorded, ""); err != nil {
 			return err
 		}
 	}
@@ -64,18 +60,6 @@ func expandPortalSection(doc *strict.Document) error {
 		}
 	}
 	return nil
-}
-
-// displacedPortalKeys returns the other name of each portal key that an override sets.
-func displacedPortalKeys(override string) (keys []string) {
-	for _, names := range portalKeys {
-		for i, name := range names {
-			if strings.HasPrefix(override, name+"=") {
-				keys = append(keys, names[1-i])
-			}
-		}
-	}
-	return keys
 }
 
 func portalSchema() map[string]any {

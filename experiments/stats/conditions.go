@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/cluster/portalkey"
 )
 
 // These lists classify scenario keys for comparisons. A key that is in no list is a test condition, and results are
@@ -54,6 +55,7 @@ type setup struct {
 // Tuned and derived values are dropped, because they follow from other keys. If the parameter "by" is the name of an
 // axis, that axis identifies the system, and the keys in systemKeys count as conditions.
 func splitIntoSetups(t *suite.Tuning, by string, groups []*Group) []setup {
+	by = portalkey.Recorded(by)
 	derived := map[string]bool{}
 	for _, g := range groups {
 		for key := range g.Records[0].Result.Derived {
@@ -67,7 +69,7 @@ func splitIntoSetups(t *suite.Tuning, by string, groups []*Group) []setup {
 		system, conditions := map[string]string{}, map[string]string{}
 		for key, value := range flattenScenario(g) {
 			_, own := g.Records[0].Result.Derived[key]
-			axis := slices.ContainsFunc(g.Axes, func(a scenario.Axis) bool { return a.Path == key })
+			axis := slices.ContainsFunc(g.Axes, func(a scenario.Axis) bool { return portalkey.Recorded(a.Path) == key })
 			switch {
 			case isUnderPath(key, variedKeys...), !axis && (own || derived[key] || isUnderPath(key, measurementKeys...)):
 			case key == scenario.EdgeKey && !g.Scenario.Edge(): // the same as omitting the option

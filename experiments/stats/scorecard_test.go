@@ -144,6 +144,18 @@ func TestScorecardRows(t *testing.T) {
 	}
 }
 
+func TestAxisOfAPortalKeySeparatesSystems(t *testing.T) {
+	groups := syntheticGroups(t, `
+suite: s
+base: {protocol: alpha, gateways: {count: 1}}
+matrix: {gateways.patience: [1s, 3s]}
+`, func(*suite.Cell, *result.Result) {})
+	for _, g := range groups {
+		g.Axes[0].Path = "portal.timeout" // the test's protocols cannot serve portals
+	}
+	require.Len(t, Scorecards(nil, "", groups)[0].Scores, 2)
+}
+
 func TestDerivedValuesDoNotSplitScorecards(t *testing.T) {
 	groups := syntheticGroups(t, `
 suite: s

@@ -16,6 +16,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/base/strict"
+	"github.com/edgebft/edgebft/internal/cluster/portalkey"
 )
 
 // MaxCells is the maximum number of cells in a suite.
@@ -138,10 +139,8 @@ func setScenarioKey(doc *strict.Document, key string, v *strict.Value) error {
 	if other, ok := keyAliases[key]; ok {
 		doc.Delete(other)
 	}
-	if isNestedIn(key, "portal") || isNestedIn(key, "gateways") {
-		for _, other := range scenario.Displaced(key + "=") {
-			doc.Delete(other)
-		}
+	for _, other := range portalkey.Displaced(key) {
+		doc.Delete(other)
 	}
 	return doc.SetNode(key, v.Node, "")
 }

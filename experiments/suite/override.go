@@ -13,6 +13,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/base/strict"
+	"github.com/edgebft/edgebft/internal/cluster/portalkey"
 	"go.yaml.in/yaml/v3"
 )
 
@@ -70,7 +71,7 @@ func parseOverrides(assignments []string) ([]*override, error) {
 		if err != nil {
 			return nil, err
 		}
-		byKey[o.key] = o
+		byKey[portalkey.Recorded(o.key)] = o
 	}
 	for key, other := range map[string]string{"n": "f", "f": "n"} { // each of n and f is derived from the other
 		if o := byKey[key]; o != nil && byKey[other] == nil {
@@ -143,7 +144,7 @@ func (o *override) replaces(path string) bool {
 		return slices.Contains(o.displacedKeys, section) && isNestedIn(path, section)
 	}
 	return path == o.key || isNestedIn(path, o.key) || slices.Contains(o.displacedKeys, path) ||
-		isInDisplaced("gateways") || isInDisplaced("portal")
+		isInDisplaced("gateways") || isInDisplaced(portalkey.Section)
 }
 
 // apply applies the override to the suite's base scenario, matrix and runs.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/base/strict"
+	"github.com/edgebft/edgebft/internal/cluster/portalkey"
 	"github.com/edgebft/edgebft/workloads"
 	"go.yaml.in/yaml/v3"
 )
@@ -18,7 +19,8 @@ const portalsPath = "portals"
 // suite's base scenario.
 func (s *Suite) adaptToRadiosAndPortals(assignments []string) (adapted []string) {
 	base := child(s.doc.Root, "base")
-	if hasKey(base, portalsPath) && slices.ContainsFunc(assignments, excludesPortals) {
+	hasPortals := hasKey(base, portalsPath) || hasKey(base, portalkey.Section)
+	if hasPortals && slices.ContainsFunc(assignments, excludesPortals) {
 		adapted = []string{portalsPath + "=0"} // comes first, so that the user's own "portals" value wins
 	}
 	for _, a := range assignments {

@@ -64,6 +64,8 @@ func TestPortalSection(t *testing.T) {
 			text: "portals: 2\nportal: {place: own, batch: 7, delay: 5ms, timeout: 9s}",
 			same: "portals: 2\ngateways: {place: own, batch: 7, delay: 5ms, patience: 9s}",
 		},
+		{text: "portal: {batch: 7}", override: "gateways.count=2", same: "portals: 2\nportal: {batch: 7}"},
+		{text: "portals: 1\ngateways: {batch: 8}", override: "portal={batch: 7}", same: "portal: {batch: 7}"},
 		{text: "portal: {}", same: "portals: 1"},
 		{override: "portal.batch=7", same: "portals: 1\ngateways: {batch: 7}"},
 		{text: "portal: {batch: 7}", override: "portals=0", same: ""},
@@ -73,8 +75,10 @@ func TestPortalSection(t *testing.T) {
 		{text: "gateways: {mode: portal}\nportal: {batch: 7}" + savs, same: "gateways: {mode: portal, batch: 7}" + savs},
 		{text: "portal: {bacth: 7}", err: `s.yaml:2:10: portal.bacth: unknown key "bacth"; did you mean "batch"?`},
 		{text: "portal: {batch: 0}", err: "portal.batch"},
-		{text: "portal: 2", err: "a mapping (key: value) is needed"},
-		{text: "portal: {batch: 7}\ngateways: {count: 1}", err: "the scenario has device gateways"},
+		{text: "portal: {batch: 1025}", err: "portal.batch"},
+		{text: "portal: 2", err: "the key for the number of portals is portals"},
+		{text: "portal: {count: 2}", err: "the key for the number of portals is portals"},
+		{text: "portal: {batch: 7}\ngateways: {mode: anchored}", err: "the scenario has device gateways"},
 		{text: "portals: 1\nportal: {batch: 7}\ngateways: {batch: 8}", err: "give one of the two"},
 	} {
 		var overrides []string
@@ -106,8 +110,9 @@ runs:
 	require.NoError(t, err)
 	for assignment, want := range map[string][]int{
 		"n=4": {2, 3, 4}, "portal.batch=5": {5, 5, 5}, "gateways.batch=6": {6, 6, 6},
+		"portal.batch=5 gateways.batch=6": {6, 6, 6}, "gateways.batch=6 portal.batch=5": {5, 5, 5},
 	} {
-		changed, err := s.With([]string{assignment})
+		changed, err := s.With(strings.Fields(assignment))
 		require.NoError(t, err)
 		cells, err := changed.Expand(run.Catalog())
 		require.NoError(t, err, assignment)
@@ -118,4 +123,14 @@ runs:
 		}
 		require.Equal(t, want, got, assignment)
 	}
+}
+
+func TestWorkloadWithoutALedgerRemovesImpliedPortals(t *testing.T) {
+	s, err := suite.Parse("s.yaml", []byte("{suite: s, base: {protocol: chain, portal: {batch: 2}}, matrix: {seed: [1]}}"), "")
+	require.NoError(t, err)
+	s, err = s.With([]string{"workload.app=micro"})
+	require.NoError(t, err)
+	cells, err := s.Expand(run.Catalog())
+	require.NoError(t, err)
+	require.Nil(t, cells[0].Scenario.Gateways)
 }

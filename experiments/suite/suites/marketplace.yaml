@@ -43,7 +43,7 @@ runs:
       variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}}
       devices: [1, 64, 256, 1024, 4096]
   - name: faults # the portal has its own board, so that only a replica fails
-    set: {devices: 1000, interval: 10s, portal.place: own, workload.kind: open, workload.timeout: 10s,
+    set: {devices: 1000, interval: 10s, gateways.place: own, workload.kind: open, workload.timeout: 10s,
       window: {warmup: 5s, measure: 25s}}
     matrix:
       protocol: [quorum, chain, rbft, xpaxos, pbft]
@@ -129,7 +129,7 @@ profiles:
         devices: [1, 64]
     runs[12]:
       name: edge-faults
-      set: {options.edge: true, devices: 1000, interval: 10s, portal.place: own, workload.kind: open,
+      set: {options.edge: true, devices: 1000, interval: 10s, gateways.place: own, workload.kind: open,
         workload.timeout: 10s, window: {warmup: 5s, measure: 25s}}
       matrix:
         protocol: [quorum, chain, rbft, xpaxos]

@@ -29,7 +29,7 @@ runs:
         own-radios: {devices: 1024, radios: 1024}
       protocol: [quorum, chain, rbft, xpaxos]
   - name: robustness # the portal has its own board, so that only a replica is faulty
-    set: {devices: 128, portal.place: own, window: {warmup: 5s, measure: 30s}}
+    set: {devices: 128, gateways.place: own, window: {warmup: 5s, measure: 30s}}
     matrix:
       variant:
         healthy: {}

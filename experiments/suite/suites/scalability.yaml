@@ -27,12 +27,12 @@ runs:
       seed: {count: 1}
   - name: deployed # a portal queues at most 4,096 transactions
     set: {workload: {app: registrations, kind: closed, timeout: 1h}, checks.liveness_bound: 1h,
-      portals: 1, portal.timeout: 1h,
+      portals: 1, gateways.patience: 1h,
       clients: 4096, client_hosts: 64, window: {measure: 5s, precision: 10%}}
     matrix: {topology: [site-2.4ghz, site-wired, ec2-mean-7], protocol: [quorum, chain, rbft, xpaxos], n: [4, 7, 16, 31]}
   - name: deployed-latency
     set: {workload: {app: registrations, kind: closed, timeout: 1h}, checks.liveness_bound: 1h,
-      portals: 1, portal.timeout: 1h,
+      portals: 1, gateways.patience: 1h,
       clients: 1, client_hosts: 1, window: {measure: 10s, precision: 5%, metric: latency_p50}}
     matrix: {topology: [site-2.4ghz, site-wired, ec2-mean-7], protocol: [quorum, chain, rbft, xpaxos], n: [4, 7, 16, 31]}
   - name: alone # a gateway that batches like a portal, but needs no block certificates
@@ -63,13 +63,13 @@ profiles:
     runs[6]:
       name: lossy # under random loss, TCP's rate wanders for minutes, so an adaptive window would end by chance
       set: {workload: {app: registrations, kind: closed, timeout: 1h}, checks.liveness_bound: 1h,
-        portals: 1, portal.timeout: 1h,
+        portals: 1, gateways.patience: 1h,
         clients: 4096, client_hosts: 64, window: {warmup: 30s, measure: 60s}}
       matrix: {topology: [wan], protocol: [quorum, chain, rbft, xpaxos], n: [7], seed: {count: 3}}
     runs[7]:
       name: deployed-large # adaptive windows would take over 20 GB
       set: {workload: {app: registrations, kind: closed, timeout: 1h}, checks.liveness_bound: 1h,
-        portals: 1, portal.timeout: 1h,
+        portals: 1, gateways.patience: 1h,
         clients: 4096, client_hosts: 64, window: {warmup: 4m, measure: 12m}}
       matrix: {topology: [site-2.4ghz], protocol: [quorum, chain, xpaxos], n: [64, 100]}
     runs[8]:
