@@ -64,7 +64,7 @@ runs:
       devices: [1, 64]
   - name: tuned # the gain from tuned options, for direct devices on private links and a new ledger
     set: {portals: 0, n: 4, options.block: 1024, topology: t1-site, workload.app: registrations, devices: 256,
-      window: {warmup: 2s, measure: 3s}, workload.options.stories: false} # as in docs/results/edge.md#tuning
+      window: {warmup: 2s, measure: 3s}, workload.options.stories: false}
     matrix: {protocol: [quorum, chain, rbft, xpaxos, pbft]}
   - name: large # a request takes half a minute, and a precision of 5 % over three minutes of CPU time
     set: {window: {warmup: 2m, measure: 15m, precision: 10%}}
