@@ -18,15 +18,4 @@ runs:
     matrix: {protocol: [rbft], gateways.mode: [portal-unbundled, portal], seed: {count: 3}}
   - name: singly
     set: {gateways.batch: 1}
-    matrix: {protocol: [quorum, chain, rbft, xpaxos], client_hosts: [64, 1024]}
-  - name: light
-    set: {workload.kind: open, window.measure: 15s}
-    matrix:
-      protocol: [quorum, chain, rbft, xpaxos]
-      gateways.mode: [portal-unbundled, portal]
-      workload.rate: [10/s, 100/s]
-  - name: workloads
-    matrix:
-      protocol: [quorum, chain, rbft, xpaxos]
-      gateways.mode: [portal-unbundled, portal]
-      workload.app: [registrations, auctions, channels]
+    matrix: {protocol: [quorum, chain, rbft, xpaxos]}
