@@ -199,9 +199,9 @@ published:
     figure: crashes
     reason: only one of the three time-outs that add up was published
     values:
-      "outage[1]": {value: 9s, known: 6.6s}
-      "outage[2]": {value: 10.6s, known: 6.6s}
-      "outage[3]": {value: 9s, known: 6.3s}
+      "outage[1]": {value: 9s, known: 6.7s}
+      "outage[2]": {value: 10.6s, known: 6.7s}
+      "outage[3]": {value: 9s, known: 6.6s}
   - id: fig9
     text: throughput before, between and after them
     source: XFT (OSDI 2016), figure 9, read off
@@ -211,8 +211,8 @@ published:
     reason: the published latencies are up to half above those of the path; delays are constant here
     values:
       "before_outage[1]": 21k/s
-      "before_outage[2]": {value: 13.8k/s, known: 20290/s}
-      "before_outage[3]": {value: 7.4k/s, known: 9323/s}
+      "before_outage[2]": {value: 13.8k/s, known: 20283/s}
+      "before_outage[3]": {value: 7.4k/s, known: 9380/s}
       "after_outage[3]": 21.3k/s
   - id: fig10
     text: "ZooKeeper: peak relative to that of Zab (here Raft, whose leader sends to all followers, too)"
