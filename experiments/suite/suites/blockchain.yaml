@@ -135,7 +135,7 @@ published:
     tolerance: 25%
     reason: the prototypes gather requests into batches and spread those before they order them
     values:
-      10: {value: 1.3s, known: 521ms}
+      10: {value: 1.3s, known: 522ms}
       20: {value: 1.0s, known: 526ms}
       50: {value: 0.8s, known: 528ms}
   - id: regions
@@ -147,9 +147,9 @@ published:
     tolerance: 25%
     reason: the prototypes gather requests into batches and spread those before they order them
     values:
-      10: {value: 2.0s, known: 1243ms}
-      20: {value: 2.1s, known: 1261ms}
-      50: {value: 2.1s, known: 1293ms}
+      10: {value: 2.0s, known: 1245ms}
+      20: {value: 2.1s, known: 1257ms}
+      50: {value: 2.1s, known: 1287ms}
   - id: regions
     text: latency of HotStuff by replicas (published at the highest load)
     source: raw results that the authors of Jolteon and Bullshark published; medians
@@ -168,9 +168,9 @@ published:
     tolerance: 25%
     reason: the load is light here, and which replicas crashed there is not known
     values:
-      "HotStuff, 1 crashed": {value: 15s, known: 5421ms}
-      "HotStuff, 3 crashed": {value: 53s, known: 10396ms}
+      "HotStuff, 1 crashed": {value: 15s, known: 5424ms}
+      "HotStuff, 3 crashed": {value: 53s, known: 10399ms}
       "Jolteon, 1 crashed": 6.7s
-      "Jolteon, 3 crashed": {value: 14s, known: 9991ms}
-      "Bullshark, 1 crashed": {value: 4.5s, known: 2867ms}
-      "Bullshark, 3 crashed": {value: 5.8s, known: 9429ms}
+      "Jolteon, 3 crashed": {value: 14s, known: 9990ms}
+      "Bullshark, 1 crashed": {value: 4.5s, known: 2808ms}
+      "Bullshark, 3 crashed": {value: 5.8s, known: 9206ms}
