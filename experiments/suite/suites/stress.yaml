@@ -399,19 +399,19 @@ claims:
     check: {ratio: goodput, of: {run: failover-peak, protocol: [quorum, chain, aliph]}, to: {run: failover-peak, protocol: pbft}, for_each: [topology, f], min: 0.85}
     known:
       - where: {protocol: chain, topology: t1-site, f: 1}
-        value: 0.802
+        value: 0.805
         reason: it pauses to switch to its Backup, whereas PBFT keeps its primary and continues
       - where: {protocol: chain, topology: site-2.4ghz, f: 1}
-        value: 0.82
+        value: 0.803
         reason: it pauses to switch to its Backup, whereas PBFT keeps its primary and continues
       - where: {protocol: chain, topology: site-2.4ghz, f: 2}
-        value: 0.739
+        value: 0.755
         reason: it pauses to switch to its Backup, whereas PBFT keeps its primary and continues
       - where: {protocol: aliph, topology: t1-site, f: 1}
-        value: 0.807
+        value: 0.812
         reason: it pauses to switch to its Backup, whereas PBFT keeps its primary and continues
       - where: {protocol: aliph, topology: site-2.4ghz, f: 1}
-        value: 0.787
+        value: 0.837
         reason: it pauses to switch to its Backup, whereas PBFT keeps its primary and continues
       - where: {protocol: aliph, topology: site-2.4ghz, f: 2}
         value: 0.526
