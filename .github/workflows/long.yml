@@ -16,7 +16,7 @@ jobs:
     timeout-minutes: 360
     # The scripts install Debian packages, and some tests create network namespaces.
     container:
-      image: golang:1.26
+      image: golang:1.27
       options: --privileged --init
     strategy:
       fail-fast: false
@@ -26,6 +26,9 @@ jobs:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # tests build the last release
+      - uses: actions/setup-node@v6
+        with:
+          node-version-file: .node-version
       - run: git config --global --add safe.directory '*'
       - run: .ci/long '${{ matrix.jobs }}'
       - uses: actions/upload-artifact@v6

@@ -36,10 +36,10 @@ var templates embed.FS
 const modulePath = "github.com/edgebft/edgebft"
 
 // minGoVersion is the Go version that edgebft, and therefore every generated module, requires.
-const minGoVersion = "1.26.0"
+const minGoVersion = "1.27.0"
 
 // toolchain is the Go release that an older go command downloads for a generated module.
-const toolchain = "go1.26.8"
+const toolchain = "go1.27.5"
 
 type moduleOptions struct {
 	name, dir      string

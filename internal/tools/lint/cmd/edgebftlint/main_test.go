@@ -22,7 +22,7 @@ func TestCommand(t *testing.T) {
 
 	bad := t.TempDir()
 	for name, text := range map[string]string{
-		"go.mod":               "module github.com/edgebft/edgebft\n\ngo 1.26\n",
+		"go.mod":               "module github.com/edgebft/edgebft\n\ngo 1.27\n",
 		"netsim/netsim.go":     "package netsim\n",
 		"protocols/bad/bad.go": "package bad\n\nimport (\n\t\"time\"\n\n\t_ \"github.com/edgebft/edgebft/netsim\"\n)\n\nvar Now = time.Now()\n",
 	} {
