@@ -367,8 +367,7 @@ func (c *conn) read() error {
 	if c.inbound && errors.Is(err, errFinalFrame) {
 		err = c.answerFinalFrame()
 	}
-	var v violationError
-	if errors.As(err, &v) {
+	if _, ok := errors.AsType[violationError](err); ok {
 		c.h.counters.badFrame.Add(1)
 	}
 	c.close(err)

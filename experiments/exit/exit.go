@@ -99,8 +99,7 @@ func Code(err error) int {
 	if err == nil {
 		return OK
 	}
-	var c Coder
-	if errors.As(err, &c) {
+	if c, ok := errors.AsType[Coder](err); ok {
 		return c.ExitCode()
 	}
 	if errors.Is(err, context.Canceled) {

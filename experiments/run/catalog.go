@@ -48,8 +48,7 @@ func checkScenario(s *scenario.Scenario, fail func(path, format string, args ...
 	spec := s.Spec()
 	if err := spec.CheckFor(s.Spread(), s.Entry().Outstanding); err != nil {
 		path := "workload"
-		var at *workloads.Error
-		if errors.As(err, &at) {
+		if at, ok := errors.AsType[*workloads.Error](err); ok {
 			if path += "." + at.Key; at.Key == "client_hosts" {
 				path = at.Key
 			}

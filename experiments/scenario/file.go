@@ -73,8 +73,7 @@ func (s *Scenario) readFile(c *Catalog, key, name string, parse func(string, []b
 	}
 	data, err := bounded.ReadFile(path, maxSize)
 	if err != nil {
-		var p *os.PathError
-		if errors.As(err, &p) {
+		if p, ok := errors.AsType[*os.PathError](err); ok {
 			err = p.Err
 		}
 		return nil, s.doc.Errorf(key, "cannot read %s: %v", path, err)

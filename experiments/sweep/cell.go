@@ -162,8 +162,7 @@ type panicError struct {
 func (e *panicError) Error() string { return fmt.Sprintf("the run panicked: %v", e.value) }
 
 func errorLogText(err error) string {
-	var p *panicError
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*panicError](err); ok {
 		return fmt.Sprintf("%v\n\n%s", err, p.stack)
 	}
 	return err.Error() + "\n"

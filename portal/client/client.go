@@ -159,8 +159,7 @@ func (c *Client) Status(ctx context.Context) (s Status, err error) {
 
 // asProblem returns the *Problem in an error, or nil.
 func asProblem(err error) *Problem {
-	var p *Problem
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*Problem](err); ok {
 		return p
 	}
 	return nil

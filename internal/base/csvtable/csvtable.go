@@ -125,8 +125,7 @@ func (r *Reader) readLine() bool {
 		if errors.Is(err, io.EOF) {
 			return false
 		}
-		var bad *csv.ParseError
-		if errors.As(err, &bad) {
+		if bad, ok := errors.AsType[*csv.ParseError](err); ok {
 			r.line = bad.StartLine
 			r.err = r.errorf("%s", describeQuoteError(bad))
 			return false

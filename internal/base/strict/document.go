@@ -82,8 +82,7 @@ func Read(path string) (*Document, error) {
 }
 
 func causeText(err error) string {
-	var p *os.PathError
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*os.PathError](err); ok {
 		return p.Op + ": " + p.Err.Error()
 	}
 	return err.Error()

@@ -160,8 +160,7 @@ func isNotFound(err error) bool {
 
 // rejectedWith reports whether the ledger rejected a transaction with one of the given codes.
 func rejectedWith(err error, codes ...market.Code) bool {
-	var p *client.Problem
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*client.Problem](err); ok {
 		for _, c := range codes {
 			if int(c) == p.Code {
 				return true
