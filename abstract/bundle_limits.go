@@ -90,3 +90,7 @@ func (b *bodyCache) limitBundles(minCount int) {
 		b.evictOldest()
 	}
 }
+
+// BundleBytes returns the size of the request's operation if it bundles many transactions, as those of portals and
+// gateways do. Otherwise it returns 0.
+func (m *Req) BundleBytes() int { return wrapper.BundleSize(m.Request.Op) }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
-	"github.com/edgebft/edgebft/internal/contract/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -139,7 +138,7 @@ func (c *instance) Request(e *protocols.Envelope, m *abstract.Req) {
 	}
 	c.hold(m)
 	c.batch.Add(m)
-	if wrapper.BundleSize(m.Request.Op) >= minUnmergedBundleBytes {
+	if m.BundleBytes() >= minUnmergedBundleBytes {
 		c.Flush()
 	}
 }
