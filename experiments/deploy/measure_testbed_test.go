@@ -182,7 +182,7 @@ func TestDaemonRejectsAdversariesOutsideExperiments(t *testing.T) {
 }
 
 func TestInitDoesNotDropSimulatedGateways(t *testing.T) {
-	for mode, remedy := range map[string]string{"transparent": "cannot be deployed", "portal": "gateways.place: replicas"} {
+	for mode, remedy := range map[string]string{"transparent": "cannot be deployed", "portal": "portal.place: replicas"} {
 		s := resolveScenario(t, "mode=sim", "workload={app: market}", "gateways.mode="+mode)
 		require.ErrorContains(t, Init(t.TempDir(), InitOptions{Scenario: s, Hosts: []string{"a", "b", "c", "d"}}), remedy)
 	}

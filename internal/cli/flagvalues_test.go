@@ -16,6 +16,7 @@ func TestMistypedFlagValuesNameTheAcceptedForm(t *testing.T) {
 	for flag, want := range map[string]string{
 		"--epoch 1y":        "allowed: ns, us, µs, ms, s, m, h, d",
 		"--resolution 720p": "whole number",
+		"--quorum -1":       "without a sign",
 		"--quorum 300":      "out of range",
 		"--uptime 99%":      "without a unit",
 		"--method vote":     "uptime, sampling, voting or attested (simulated)",

@@ -61,6 +61,7 @@ func rootCommand(c *command.Env) *cobra.Command {
 		wrapArgErrors(sub)
 	}
 	command.ExtendDurationFlags(root)
+	command.ListSwitchesPlainly(root)
 	command.MakeIntegerFlagsDecimal(root)
 	registerCompletions(c, root)
 	if name := c.Extensions.Program(); name != "" {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // ShortenHelp limits the help of a large command group to the given main subcommands. The short help appears only on a
@@ -21,6 +22,22 @@ func (c *Env) ShortenHelp(group *cobra.Command, main ...string) {
 		} else {
 			full(cmd, args)
 		}
+	})
+}
+
+// ListSwitchesPlainly makes the help of a command and its subcommands list a Boolean flag as "--json". Otherwise pflag
+// would print "--json[=true|false]".
+func ListSwitchesPlainly(root *cobra.Command) {
+	usage := new(cobra.Command).UsageFunc()
+	root.SetUsageFunc(func(cmd *cobra.Command) error {
+		hideIsBoolFlag := func(f *pflag.Flag) {
+			if f.Value.Type() == "bool" {
+				f.Value = struct{ pflag.Value }{f.Value}
+			}
+		}
+		cmd.LocalFlags().VisitAll(hideIsBoolFlag)
+		cmd.InheritedFlags().VisitAll(hideIsBoolFlag)
+		return usage(cmd)
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 
 var (
 	// prefixAwareTypePattern matches the types of flags that accept Go's prefixes for the base of a number.
-	prefixAwareTypePattern = regexp.MustCompile(`^(u?int\d*|int(32|64)Slice)$`)
+	prefixAwareTypePattern = regexp.MustCompile(`^(u?int\d*|int(32|64)Slice|uintSlice)$`)
 	// paddedIntegerPattern matches an integer with leading zeros, which may be followed by the unit of a priceFlag.
 	paddedIntegerPattern = regexp.MustCompile(`^(\s*[+-]?)(?:0_?)+(\d[\d_]*\s*(?:/.*)?)$`)
 )
