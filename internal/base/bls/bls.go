@@ -14,7 +14,7 @@ import (
 	"crypto/sha512"
 	"sync"
 
-	curve "github.com/cloudflare/circl/ecc/bls12381"
+	curve "github.com/cloudflare/circl/ecc/bls12381" //lint:ignore SA1019 released options and papers require it
 )
 
 // Sizes in bytes.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	curve "github.com/cloudflare/circl/ecc/bls12381"
+	curve "github.com/cloudflare/circl/ecc/bls12381" //lint:ignore SA1019 released options and papers require it
 	"github.com/stretchr/testify/require"
 )
 
