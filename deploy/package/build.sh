@@ -40,7 +40,7 @@ debian_changelog() {
 }
 
 [[ $TARGETS != *windows* ]] || command -v zip >/dev/null || { echo "the Windows archive needs zip" >&2; exit 1; }
-[[ $TARGETS != *linux* ]] || GOBIN=$work go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
+[[ $TARGETS != *linux* ]] || GOBIN=$work go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 go build -o "$work/notices" ./internal/tools/notices
 mkdir "$work/dist"
 for target in $TARGETS; do
