@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
@@ -30,6 +31,7 @@ clients: [house]
 `
 
 func TestChooseOrdersTheBoardsByTheirRadios(t *testing.T) {
+	testenv.Slow(t)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "farm.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(farmWithAShed), 0o644))

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim"
 )
 
@@ -28,6 +29,7 @@ func simulateSite(t *testing.T, set ...string) (*result.Result, netsim.NodeStats
 }
 
 func TestBundleIntervalSavesSyncsAndSnapshots(t *testing.T) {
+	testenv.Slow(t)
 	for _, protocol := range append([]string{"pbft"}, portalProtocols...) {
 		t.Run(protocol, func(t *testing.T) {
 			const on = "options.bundle_interval=350ms"
@@ -50,6 +52,7 @@ func TestBundleIntervalSavesSyncsAndSnapshots(t *testing.T) {
 }
 
 func TestBundleIntervalKeepsThePeakGoodput(t *testing.T) {
+	testenv.Slow(t)
 	set := []string{
 		"protocol=chain", "topology=site-5ghz", "clients=1024", "gateways.batch=1", "window={warmup: 2s, measure: 4s}",
 	}

@@ -14,6 +14,7 @@ import (
 )
 
 func TestCertifyingABlockTakesALinearNumberOfMessages(t *testing.T) {
+	testenv.Slow(t)
 	types := []string{"CONFIRM", "CERTIFY", "WANT-VOTES", "CERTIFICATE", "CONFIRM-VECTOR", "FORWARDED-CONFIRMS"}
 	for _, protocol := range []string{"quorum", "chain", "xpaxos"} {
 		r := simulatePortals(t, "protocol="+protocol, "n=31", "clients=1", "client_hosts=1", "explain=latency",

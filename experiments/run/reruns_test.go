@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 func TestRerunsConfirmTheScarceResource(t *testing.T) {
@@ -59,6 +60,7 @@ func TestRerunsConfirmTheScarceResource(t *testing.T) {
 }
 
 func TestRerunsDoubleTheLoadOfEverySiteShape(t *testing.T) {
+	testenv.Slow(t)
 	trace := []byte("t_ms,client\n")
 	for i := range 60 {
 		trace = fmt.Appendf(trace, "%d,%d\n", 100*i, i%4)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -57,6 +58,7 @@ func TestDerivedTimeoutsFollowLinksDisksAndSize(t *testing.T) {
 }
 
 func TestChainServesAsItselfWithDerivedTimeouts(t *testing.T) {
+	testenv.Slow(t)
 	for name, keys := range map[string]string{
 		"queue at the head": "topology: nb-iot, clients: 16, client_hosts: 16, workload: {request_bytes: 17kB}, duration: 20m",
 		"long chain":        "topology: wan, f: 10, clients: 1024, portals: 1, workload: {app: savs}, duration: 20s",

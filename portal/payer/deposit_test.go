@@ -63,6 +63,7 @@ func TestDeviceLocksAtMostATenthPlusACallPerChannel(t *testing.T) {
 }
 
 func TestDeviceLocksAtMostEightExplicitDepositsOfAPayerWithoutFiles(t *testing.T) {
+	testenv.Slow(t)
 	f := newFixture(t, func(g *market.Genesis) { g.Accounts[buyer-1].Balance = 1200 })
 	refuse := false
 	f.startMockDevice(2, func(m *mockDevice, w http.ResponseWriter, p market.Promise) {

@@ -215,6 +215,7 @@ func TestStrangersCannotCauseUnfairOutcomes(t *testing.T) {
 }
 
 func TestStrangersCannotCauseUnfairOutcomesWithAFullBudget(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	searchForUnfairOutcomes(t, allHazards|fullBudget)
 }

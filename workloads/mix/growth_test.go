@@ -117,6 +117,7 @@ func TestBudgetBelowTheInitialStateIsRefused(t *testing.T) {
 const day = 24 * time.Hour
 
 func TestStateLevelsOff(t *testing.T) {
+	testenv.Slow(t)
 	siteLife{devices: 20, rate: arrival.PerSecond, tick: 10 * time.Second, budget: 4 << 20, duration: day}.requireLevel(t)
 }
 

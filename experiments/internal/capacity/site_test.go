@@ -162,6 +162,7 @@ func TestHistoryCountsTheDevicesOfASiteOnce(t *testing.T) {
 }
 
 func TestLifetimeProposesTheIntervalOnlyIfItHelps(t *testing.T) {
+	testenv.Slow(t)
 	for name, c := range map[string]struct {
 		devices int
 		limit   time.Duration
