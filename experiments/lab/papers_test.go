@@ -20,7 +20,7 @@ import (
 
 // Every claim and published number of the embedded suites is reproducible.
 func TestEverythingCanBeReproduced(t *testing.T) {
-	testenv.Long(t)
+	testenv.Slow(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}

@@ -99,6 +99,7 @@ claims:
     text: without faults and with derived timeouts, Chain is not served by its Backup
     check: {value: backup_share, where: {protocol: chain, fault_class: none}, for_each: [protocol], max: 0}
 profiles:
+  quick: {} # the default runs; edgebft reproduce needs this profile for the claim
   full:
     cell_limit: 3m
     matrix.seed: {count: 3}

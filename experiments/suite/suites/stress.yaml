@@ -218,7 +218,8 @@ profiles:
       - {protocol: [rbft, aliph, azyzzyva, zlight, jolteon, kauri, tendermint, simplex, minimmit, bullshark, spinning, prime]}
       - {protocol: [xpaxos, etcd-raft], variant: replica 3}
       - {f: 5}
-      - {run: [failover-busy, failover-limit, deep]}
+      - {run: [failover-busy, failover-limit]}
+      - {run: deep, protocol: [chain, xpaxos]}
       - {run: [failover, failover-peak, degraded, contention, failback], topology: [t1-site, lan]}
       - {f: 2}
   full:
