@@ -127,3 +127,11 @@ func TestCopiedInstancesMatchTheirOriginals(t *testing.T) {
 	}
 	runInModule(t, module, "go", "test", "-vet=off", "-short", ".")
 }
+
+// The tutorial's test also builds this module, but only in the long tier.
+func TestGeneratedInstanceCompiles(t *testing.T) {
+	testenv.Campaign(t)
+	dir := t.TempDir()
+	runInModule(t, ".", binary(t), "new", "instance", "mine", dir, "--edgebft", "../..")
+	runInModule(t, dir, "go", "build", "-o", os.DevNull, ".")
+}
