@@ -73,6 +73,9 @@ func (s *site) deploy(t *testing.T) {
 func (s *site) replaceDisk(t *testing.T) {
 	deploy := commandFromManual(t, "deployment", "edgebft cluster deploy")
 	replace := commandFromManual(t, "reconfiguration", "edgebft cluster member replace edge 2 --user")
+	// The next command lists the gateway that was started by hand in gateway-targets.json. That must not be the refusal,
+	// which may change no file.
+	s.tryRun(t, commandFromManual(t, "deployment", "edgebft cluster status"))
 	b := s.boards[2]
 	b.powerOff()
 	s.bootWithBlankDisk(t, b)
