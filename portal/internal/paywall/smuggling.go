@@ -35,15 +35,23 @@ const maxRequestLineBytes = 64 << 10
 
 // requestLinePattern matches a request line of HTTP/1 or HTTP/0.9. Lenient parsers split it at various control
 // characters and non-ASCII spaces.
-var requestLinePattern = regexp.MustCompile(`^(?:[A-Z_-]{3,}[^!-~]+[^ ]+[^!-~]+HTTP/|GET[^!-~]+/)`)
+var requestLinePattern = regexp.MustCompile(`^(?:[A-Z_-]{3,}[^!-~]+[^ ]+[^!-~]+HTTP/|GET[^!-~]+(?:[!-~]*:)?/)`)
+
+// twoWordGetPattern matches a line such as "GET temperature". On its own, that is a plausible body. But Python's
+// http.server takes it for a request of HTTP/0.9, and the lines after it for headers and further requests.
+var twoWordGetPattern = regexp.MustCompile(`^GET[^!-~]+[^ ]*[^!-~]*$`)
 
 // beginsWithRequestLine protects an upstream that leaves a body unread and also ignores "Connection: close". Python's
 // http.server does that if a handler sends "Connection: keep-alive". So does a proxy that reuses its own connections to
 // such a server.
 func beginsWithRequestLine(body []byte) bool {
-	body = bytes.TrimLeftFunc(body, func(r rune) bool { return r < '!' || r > '~' })
+	body = skipSeparators(body)
 	line, _, _ := bytes.Cut(body[:min(len(body), maxRequestLineBytes)], []byte{'\n'})
-	return requestLinePattern.Match(line)
+	return requestLinePattern.Match(line) || twoWordGetPattern.Match(line) && len(skipSeparators(body[len(line):])) > 0
+}
+
+func skipSeparators(text []byte) []byte {
+	return bytes.TrimLeftFunc(text, func(r rune) bool { return r < '!' || r > '~' })
 }
 
 func (c *call) routeDependsOnMethod() bool {

@@ -11,7 +11,8 @@ import (
 func TestOrdinaryBodiesAreNotTakenForSmuggling(t *testing.T) {
 	for _, body := range []string{
 		"", "TURN ON\n", "GET temperature", "Please explain HTTP/2", `{"log": "GET / HTTP/1.1"}`, "\xff\xd8\xff\xe0",
-		"payment_method=cash", `{"_methods": 1}`, "self._method = 1", "method=add",
+		"payment_method=cash", `{"_methods": 1}`, "self._method = 1", "method=add", "GET sensors/1\r\n",
+		"GET WELL SOON\nAlice",
 	} {
 		require.False(t, beginsWithRequestLine([]byte(body)) || hasMethodParameter([]byte(body)), body)
 	}
