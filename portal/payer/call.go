@@ -14,6 +14,7 @@ import (
 	"io/fs"
 	"math"
 	"net/http"
+	"net/http/httptrace"
 	"strconv"
 	"strings"
 	"sync"
@@ -46,6 +47,8 @@ type call struct {
 	activeLink               *direct.Link
 	// firstSentAt is the start time of the first attempt that got no response. It is zero until such a failure.
 	firstSentAt time.Time
+	// gotConnection is true if the last attempt got a connection. Otherwise that attempt sent nothing.
+	gotConnection bool
 	// holdsChannelLock is true while the call holds the lock of the payment channel.
 	holdsChannelLock bool
 	// amountAtRisk is this call's copy of channel.amountAtRisk. Another call may overwrite the original once the channel
@@ -206,7 +209,8 @@ func (c *call) send(ctx context.Context) (response *http.Response, body []byte, 
 		}
 		start := time.Now()
 		response, body, err = c.attempt(ctx)
-		if err == nil || errors.Is(err, errLongReply) || c.firstSentAt.IsZero() && errors.Is(err, direct.ErrUnreachable) {
+		unsent := c.firstSentAt.IsZero() && (!c.gotConnection || errors.Is(err, direct.ErrUnreachable))
+		if err == nil || unsent || errors.Is(err, errLongReply) {
 			return response, body, err
 		}
 		c.firstSentAt, broken = cmp.Or(c.firstSentAt, start), cmp.Or(broken, time.Now())
@@ -242,7 +246,10 @@ func (b cancelingBody) Close() error {
 func (c *call) attempt(ctx context.Context) (response *http.Response, body []byte, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer time.AfterFunc(exchangeTimeout, func() { cancel(errSlowDevice) }).Stop()
-	r := c.request.Clone(ctx)
+	c.gotConnection = false
+	r := c.request.Clone(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(httptrace.GotConnInfo) { c.gotConnection = true },
+	}))
 	if !c.firstSentAt.IsZero() {
 		r.Header.Set(direct.RetryHeader, strconv.FormatInt(time.Since(c.firstSentAt).Milliseconds(), 10))
 	}

@@ -97,6 +97,18 @@ func TestUploadThatTheDeviceNeverReadsEnds(t *testing.T) {
 	})
 }
 
+func TestCallCancelledBeforeItConnectsHasAKnownOutcome(t *testing.T) {
+	payer, r := scriptedPayer(t, nil)
+	ctx, cancel := context.WithCancel(t.Context())
+	payer.deviceFor(direct.ID{1}).link.Load().DialTLSContext = func(context.Context, string, string) (net.Conn, error) {
+		cancel()
+		<-t.Context().Done()
+		return nil, direct.ErrUnreachable
+	}
+	_, err := payer.RoundTrip(r.WithContext(ctx))
+	require.EqualError(t, err, context.Canceled.Error())
+}
+
 func TestLargeBodyIsSentOnce(t *testing.T) {
 	var uploads atomic.Int64
 	payer, r := scriptedPayer(t, func(conn net.Conn) {
