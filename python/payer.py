@@ -305,10 +305,13 @@ class _Channel:
         if usable and (s["pending"] or time.monotonic() > self.device.confirm_after):
             refused, total = s["pending"] and self.risked, s["total"]
             usable = self.confirm()
-            # Another machine with the same key pays through the adopted channel, so leave the channel to it.
-            if usable and refused and s["adopted"] and s["total"] > total:
-                s.reset(chain=s["chain"])
-                usable = False
+            # If another machine with the same key pays through the channel, the machine that has adopted it leaves.
+            # It notices the other machine only once that has paid, so the next call must use the current total.
+            if usable and refused and s["total"] > total:
+                self.device.confirm_after = 0
+                if s["adopted"]:
+                    s.reset(chain=s["chain"])
+                    usable = False
         with self.files.budget() as budget:
             _check_limits(budget, price, self.rise(price))  # before any deposit is locked
         self.fund(budget, price, usable)

@@ -108,12 +108,17 @@ func (c *channel) prepare(ctx context.Context, price uint64) (err error) {
 		if usable, err = c.syncWithDevice(ctx); err != nil {
 			return err
 		}
-		// Another machine with the same key pays through the adopted channel, so leave the channel to it.
-		if usable && refused && c.Value.Adopted && c.Value.Total > total {
+		// If another machine with the same key pays through the channel, the machine that has adopted it leaves.
+		shared := usable && refused && c.Value.Total > total
+		if shared && c.Value.Adopted {
 			c.Value, usable = spending.Seller{Chain: c.Value.Chain}, false
 			if err := c.Save(); err != nil {
 				return err
 			}
+		}
+		// The adopter notices the other machine only once that has paid, so the next call must use the current total.
+		if shared {
+			c.syncedAt = time.Time{}
 		}
 	}
 	allowance, err := c.device.budget.Update(ctx, nil)

@@ -119,6 +119,17 @@ func TestPayerFindsItsChannelWithTheKeyAlone(t *testing.T) {
 	require.Equal(t, -5*2, f.earnings(buyer))
 }
 
+func TestMachineThatAdoptsAChannelDoesNotStarveItsOpener(t *testing.T) {
+	f := newFixture(t)
+	adopter := f.newPayer(t.TempDir())
+	var opened, adopted string
+	for range 4 { // the limit per call leaves no room for a second promise, so a collision fails the call
+		opened, adopted = outcome(f.payer, f.request("/ten")), outcome(adopter, f.request("/ten"))
+	}
+	require.Contains(t, opened, "200 for 10")
+	require.Contains(t, adopted, "200 for 10")
+}
+
 func TestRecoveredTotalNeedsThePayersSignature(t *testing.T) {
 	f := newFixture(t)
 	m := f.startMockDevice(2, func(m *mockDevice, _ http.ResponseWriter, p market.Promise) {

@@ -180,6 +180,30 @@ class Replies(Case):
         self.assertEqual(self.scripted(respond).call(DEVICE, "/", bytes(10_000)).price, 4)
         self.assertLess(sum(sizes), 20_000)
 
+    def test_machine_that_adopts_a_channel_does_not_starve_its_opener(self) -> None:
+        total = 0
+
+        def respond(request: bytes) -> Iterator[bytes]:
+            nonlocal total
+            promise = re.search(rb"Promise: \w{32}(\w{16})", request)
+            if b"/.edgebft/" in request:
+                with bob._files.lock("copy") as state:
+                    state.update(channel="02" * 16, chain=7)
+                    signed = payer._Channel(bob._device(DEVICE), state).sign(total)
+                yield BALANCE.replace(b'""', b'"%s"' % signed.hex().encode())
+            elif promise and int(promise[1], 16) == total + 4:
+                total += 4
+                yield OK + b"Edgebft-Price: 4\r\n\r\n"
+            else:
+                yield DEMAND
+
+        bob, served = self.scripted(respond), 0
+        for _ in range(3):
+            with suppress(payer.LimitReached):
+                served += bob.call(DEVICE, "/", headers={"Edgebft-Max-Price": "4"}).status == 200
+            total += 4  # the other machine's call
+        self.assertGreaterEqual(served, 2)
+
     def test_fuzzed_replies_cost_at_most_the_limit_per_call(self) -> None:
         rng = random.Random(1)
         pieces = [b"[" * 5000, b"1e999", b"-1", b"null", b"[]", b"{}", b'"\\ud800"', b"9" * 5000, b"\xff", b"\r\n", b""]
