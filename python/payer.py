@@ -1137,10 +1137,14 @@ class _Directory:
     """The files that all of a key's programs share. If read_only, the key's own directory, has limits, they apply."""
 
     def __init__(self, path: Path, read_only: Path | None = None) -> None:
-        self.path, self.boot, self.inherited = path, _boot_time()[0], _Record()
+        self.path, self.read_only, self.boot = path, read_only, _boot_time()[0]
         self.promised = 0  # by this program; a checkpoint reserves at most as much again
-        if read_only:
-            self.inherited = _restore(read_only, _Record.read(read_only / "budget.json"), self.boot)[0]
+
+    def inherited(self) -> _Record:
+        """Rereads the read-only directory, whose limits can be changed through another mount or by another user."""
+        if not self.read_only:
+            return _Record()
+        return _restore(self.read_only, _Record.read(self.read_only / "budget.json"), self.boot)[0]
 
     def open(self, name: str, mode: str) -> io.FileIO:
         self.path.mkdir(0o700, parents=True, exist_ok=True)
@@ -1173,8 +1177,8 @@ class _Directory:
                 a, checkpoint = _restore(self.path, stored, self.boot)
             elif not (self.path / "limits.json").exists():
                 checkpoint = _Record()  # store recreates the file
-            if self.inherited["day"]:
-                a.update(_limits(self.inherited) if a["day"] else self.inherited)
+            if (inherited := self.inherited())["day"]:
+                a.update(_limits(inherited) if a["day"] else inherited)
             elif not a["day"]:
                 a.update(perCall=10, perDay=1000)
             a["boot"] = self.boot

@@ -105,6 +105,10 @@ class Files(Case):
                 files = payer._directory_for(own, payer.Ed25519PrivateKey.generate())
         with files.budget() as budget:
             self.assertEqual((files.path.parent, budget["perDay"], budget["promised"]), (state / "edgebft", 320, 1))
+        with payer._Directory(own).budget() as budget:
+            budget["perDay"] = 3
+        with files.budget() as budget:
+            self.assertEqual((budget["perDay"], budget["promised"]), (3, 1))
 
     def test_log_is_bounded(self) -> None:
         files = payer._Directory(self.new_path())

@@ -66,7 +66,10 @@ func (b *Budget) SetLimits(ctx context.Context, l Limits) error {
 func (b *Budget) update(ctx context.Context, change func(*Allowance) error, setsLimits bool) (Allowance, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if err := b.start(); err != nil {
+	if b.sinceBoot == nil {
+		b.sinceBoot, b.boot = bootclock.Now, bootclock.Now().ID
+	}
+	if err := b.inherit(); err != nil {
 		return Allowance{}, err
 	}
 	if err := b.record.Lock(ctx, b.Dir, budgetName); err != nil {
@@ -91,24 +94,17 @@ func (b *Budget) update(ctx context.Context, change func(*Allowance) error, sets
 	return a, errors.Join(refusal, b.store(a, checkpoint))
 }
 
-// start reads the values that do not change while the process runs.
-func (b *Budget) start() error {
-	if b.sinceBoot != nil {
+// inherit rereads the read-only directory, whose limits can be changed through another mount or by another user.
+func (b *Budget) inherit() (err error) {
+	if b.ReadOnly == "" {
 		return nil
 	}
-	boot := bootclock.Now().ID
-	if b.ReadOnly != "" {
-		var r Record[Allowance]
-		err := r.read(b.ReadOnly.path(budgetName))
-		if err == nil {
-			b.inherited, _, err = restore(b.ReadOnly, &r, boot)
-		}
-		if err != nil {
-			return err
-		}
+	var r Record[Allowance]
+	if err := r.read(b.ReadOnly.path(budgetName)); err != nil {
+		return err
 	}
-	b.sinceBoot, b.boot = bootclock.Now, boot
-	return nil
+	b.inherited, _, err = restore(b.ReadOnly, &r, b.boot)
+	return err
 }
 
 // load returns the stored allowance, and the last checkpoint apart from its Promised.

@@ -183,5 +183,10 @@ func TestLimitsOfAReadOnlyDirectoryApplyToItsSubstitute(t *testing.T) {
 		a := current(t, b)
 		require.Equal(t, []any{testLimits, uint64(2)}, []any{a.Limits, a.Promised})
 		require.ErrorContains(t, b.SetLimits(t.Context(), Limits{PerDay: 500}), "read-only")
+
+		lower := Limits{PerCall: 1, PerDay: 3}
+		require.NoError(t, own.SetLimits(t.Context(), lower))
+		a = current(t, b)
+		require.Equal(t, []any{lower, uint64(2)}, []any{a.Limits, a.Promised}, "a running program follows the change")
 	})
 }
