@@ -1249,6 +1249,8 @@ def _flock(file: io.FileIO, timeout: float) -> None:
     """Locks a file. flock has no timeout, so a thread waits on a duplicate, and releases a lock that comes too late."""
     if timeout == math.inf:
         return fcntl.flock(file, fcntl.LOCK_EX)
+    with suppress(BlockingIOError):  # Python 3.12.1 starts no thread in a refill that outlasts the main thread
+        return fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
     duplicate = os.dup(file.fileno())
     locked = threading.Event()
 

@@ -110,6 +110,11 @@ class Files(Case):
         with files.budget() as budget:
             self.assertEqual((budget["perDay"], budget["promised"]), (3, 1))
 
+    def test_free_lock_needs_no_thread(self) -> None:
+        with patch("threading.Thread.start", side_effect=RuntimeError("can't create new thread at shutdown")):
+            with payer._Directory(self.new_path()).lock("account.lock", timeout=3):
+                pass
+
     def test_log_is_bounded(self) -> None:
         files = payer._Directory(self.new_path())
         with patch.multiple(payer, LOG_SEGMENT=100, MAX_LOG=800):
