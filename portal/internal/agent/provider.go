@@ -88,6 +88,8 @@ type provider struct {
 	offerRetries map[id]offerRetry
 	// auditorByService caches the auditor of each service in which this provider has lost stake.
 	auditorByService map[id]uint64
+	// accounts holds the provider's own account and those of the services' auditors; see expireAccounts.
+	accounts accountCache
 	// awaitsStakeUnlock is set if the provider has postponed an offer until some locked stake unlocks, which will happen
 	// shortly.
 	awaitsStakeUnlock bool
@@ -116,6 +118,7 @@ func newProvider(p *Provider, party *party) *provider {
 		Provider: p, party: party, firstOfferMade: make(chan struct{}), offerSentOrEnded: make(map[id]bool),
 		offerRetries: make(map[id]offerRetry), auditorByService: make(map[id]uint64), leftAsUnfit: make(map[id]bool),
 		measured: make(chan struct{}, 2), payHistory: epochPayHistory{services: make(map[id]servedTime)},
+		accounts: make(accountCache),
 	}
 	elapsedMS := newStopwatch()
 	for _, a := range []*arrivalLog{&w.sensorArrivals, &w.sourceArrivals} {

@@ -5,6 +5,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -39,7 +40,7 @@ func (w *provider) unableAuditorReason(ctx context.Context, s *service) (string,
 	if s.Auditor == 0 {
 		return "", nil
 	}
-	switch auditor, err := w.readAccount(ctx, s.Auditor); {
+	switch auditor, err := w.accounts.read(ctx, w.party, s.Auditor); {
 	case err != nil:
 		return "", err
 	case !slices.Contains(auditor.Roles, "auditor"):
@@ -50,6 +51,14 @@ func (w *provider) unableAuditorReason(ctx context.Context, s *service) (string,
 		return "this auditor lacks the role tee_broker, so it may be unable to attest" + trustAuditorRemedy, nil
 	}
 	return "", nil
+}
+
+// expireAccounts evicts the cached accounts whose balances matter. An account without the role auditor stays, because
+// roles never change, and a client could name a different account in each of its services.
+func (w *provider) expireAccounts() {
+	maps.DeleteFunc(w.accounts, func(number uint64, x account) bool {
+		return number == w.account.Number || slices.Contains(x.Roles, "auditor")
+	})
 }
 
 // slashingAuditorReason returns a reason if the service's auditor has recently slashed more than a fifth of the

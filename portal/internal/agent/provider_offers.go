@@ -36,6 +36,7 @@ func (w *provider) refreshOffers(ctx context.Context) (applied uint64, err error
 		w.updateProvidedServices(list, offers)
 		slices.SortStableFunc(list, func(a, b service) int { return cmp.Compare(a.offerNeededAt(), b.offerNeededAt()) })
 		sent, w.awaitsStakeUnlock, w.payHistory.isCurrent = false, false, false
+		w.expireAccounts()
 		for i := 0; i < len(list) && !sent; i++ {
 			if sent, err = w.leaveIfUnfit(ctx, &list[i], offers); err != nil {
 				return 0, err
@@ -174,7 +175,7 @@ func (w *provider) makeOffer(ctx context.Context, s *service, list []service, of
 			reason, err = w.auditorDeclineReason(ctx, s, offers)
 		}
 		if reason == "" && err == nil {
-			self, err = w.readAccount(ctx, w.account.Number)
+			self, err = w.accounts.read(ctx, w.party, w.account.Number)
 			// risk is the stake that this offer newly puts at risk. It can exceed the newly locked stake, because stake that
 			// is still locked from the earlier offer may be put at risk again.
 			risk := p.Stake + o.Lost - o.stakeLostOrAtRisk()

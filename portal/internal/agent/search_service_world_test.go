@@ -56,6 +56,7 @@ type serviceWorld struct {
 	url     string
 	// responses caches reads until the next block.
 	responses map[string]*httptest.ResponseRecorder
+	onRequest func(path string) // may be nil
 
 	// epochMS is the epoch of the honest client, and stepMS the time between two steps of the programs.
 	now, epochMS, stepMS uint64
@@ -101,6 +102,9 @@ func init() { http.DefaultTransport.(*http.Transport).RegisterProtocol("hire", s
 func (h *serviceWorldTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	found, _ := h.Load(r.URL.Host)
 	w, path := found.(*serviceWorld), r.URL.RequestURI()
+	if w.onRequest != nil {
+		w.onRequest(path)
+	}
 	answer := w.responses[path]
 	if answer == nil || r.Method != http.MethodGet {
 		answer = httptest.NewRecorder()

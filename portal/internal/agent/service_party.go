@@ -181,6 +181,21 @@ func (p *party) readAccount(ctx context.Context, number uint64) (x account, err 
 	return x, err
 }
 
+// accountCache holds the accounts that a party has read in one pass over the services. Any account can post a thousand
+// services, so a request for each service would keep the party from its running services for many seconds.
+type accountCache map[uint64]account
+
+func (c accountCache) read(ctx context.Context, p *party, number uint64) (x account, err error) {
+	x, cached := c[number]
+	if cached {
+		return x, nil
+	}
+	if x, err = p.readAccount(ctx, number); err == nil {
+		c[number] = x
+	}
+	return x, err
+}
+
 // fetchOffer returns a provider's offer, which is zero if there is none.
 func (p *party) fetchOffer(ctx context.Context, s *service, provider uint64) (o offer, err error) {
 	if err = getWithRetry(ctx, p.client, fmt.Sprintf("/v1/services/%x/offers/%d", s.Service, provider), &o); isNotFound(err) {

@@ -88,30 +88,53 @@ func (w *provider) withdrawWaitingOffer(
 // sortByVoterUrgency sorts services by how soon they need voters, and then by descending fee. Services with an active
 // provider come first. A service comes last if it has already failed to find a provider and still has no offer.
 func (w *verifier) sortByVoterUrgency(ctx context.Context, list []service) {
-	ctx, cancel := w.withUnprovedReadTimeout(ctx)
-	defer cancel()
+	w.lookUpOffers(ctx, list)
 	for i := range list {
 		s, c := &list[i], w.candidates[list[i].Service]
 		switch {
 		case s.Active != 0 || s.Quorum == 0:
 			c.voterNeededAt = 0
-		case s.beforeFirstSelection():
+		case s.beforeFirstSelection() || c.hasOffer:
 			c.voterNeededAt = s.NextEdge
-		case w.elapsedMS() >= c.enrolAfter:
+		default:
 			c.voterNeededAt = market.Forever
-			_, err := forEachItem(ctx, w.client, fmt.Sprintf("/v1/services/%x/offers?limit=500", s.Service), func(o offer) {
-				if o.State != "leaving" {
-					c.voterNeededAt = s.NextEdge
-				}
-			})
-			if err != nil {
-				c.voterNeededAt = s.NextEdge
-			}
 		}
 	}
 	slices.SortStableFunc(list, func(a, b service) int {
 		return cmp.Or(cmp.Compare(w.voterNeededAt(&a), w.voterNeededAt(&b)), cmp.Compare(b.PanelFee, a.PanelFee))
 	})
+}
+
+// maxOfferLookups is the number of services without a seat of this voter whose offers it reads in one step. It keeps
+// the step short enough to probe and vote in time, however many services wait.
+const maxOfferLookups = 16
+
+// lookUpOffers updates candidateService.hasOffer for services that have failed to find a provider. Those in which the
+// voter has no seat take turns.
+func (w *verifier) lookUpOffers(ctx context.Context, list []service) {
+	ctx, cancel := w.withUnprovedReadTimeout(ctx)
+	defer cancel()
+	var seated, others []id
+	for i := range list {
+		switch s := &list[i]; {
+		case s.Active != 0 || s.Quorum == 0 || s.beforeFirstSelection():
+		case s.isEnrolled(w.account.Number):
+			seated = append(seated, s.Service)
+		case w.elapsedMS() >= w.candidates[s.Service].nextOfferLookupAt:
+			others = append(others, s.Service)
+		}
+	}
+	slices.SortStableFunc(others, func(a, b id) int {
+		return cmp.Compare(w.candidates[a].nextOfferLookupAt, w.candidates[b].nextOfferLookupAt)
+	})
+	for _, key := range slices.Concat(seated, others[:min(len(others), maxOfferLookups)]) {
+		found := false
+		_, err := forEachItem(ctx, w.client, fmt.Sprintf("/v1/services/%x/offers?limit=500", key), func(o offer) {
+			found = found || o.State != "leaving"
+		})
+		c := w.candidates[key]
+		c.hasOffer, c.nextOfferLookupAt = found || err != nil, w.elapsedMS()+uint64(idlePollInterval.Milliseconds())
+	}
 }
 
 func (w *verifier) voterNeededAt(s *service) uint64 { return w.candidates[s.Service].voterNeededAt }

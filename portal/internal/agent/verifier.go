@@ -77,6 +77,7 @@ type verifier struct {
 	idle        bool // the last step found no service
 	// justLeftService is true if the voter left a service in this step. The next step can then enrol in another service.
 	justLeftService bool
+	funds           *voterFunds // see readFunds
 
 	elapsedMS        func() uint64 // monotonic clock in ms
 	processHeartbeat *heartbeat

@@ -31,6 +31,8 @@ type candidateService struct {
 	loggedDeclineReason string        // the reason that was logged last
 	enrolAfter          uint64
 	voterNeededAt       uint64 // the ledger time at which the service needs voters; see sortByVoterUrgency
+	hasOffer            bool   // the result of the last lookup of the service's offers
+	nextOfferLookupAt   uint64
 }
 
 type serviceCamera struct {
@@ -48,14 +50,14 @@ func (w *verifier) discoverServices(ctx context.Context) (found []service, err e
 	}
 	hints, cancel := w.withUnprovedReadTimeout(ctx)
 	defer cancel()
-	known := make(map[id]*candidateService)
+	known, clients := make(map[id]*candidateService), make(accountCache)
 	for _, s := range list {
 		if !slices.Contains(w.mechanisms, s.mechanism()) || s.Auditor != 0 && s.Auditor != w.account.Number {
 			continue
 		}
 		c := w.candidates[s.Service]
 		if c == nil {
-			if c, err = w.lookUpCandidate(ctx, &s); err != nil {
+			if c, err = w.lookUpCandidate(ctx, &s, clients); err != nil {
 				return nil, err
 			}
 		}
@@ -74,8 +76,8 @@ func (w *verifier) discoverServices(ctx context.Context) (found []service, err e
 	return found, nil
 }
 
-func (w *verifier) lookUpCandidate(ctx context.Context, s *service) (*candidateService, error) {
-	client, err := w.readAccount(ctx, s.Client)
+func (w *verifier) lookUpCandidate(ctx context.Context, s *service, clients accountCache) (*candidateService, error) {
+	client, err := clients.read(ctx, w.party, s.Client)
 	c := &candidateService{independentOfClient: client.Org != w.accountRecord.Org}
 	switch {
 	case err != nil || s.Hire:
@@ -114,7 +116,7 @@ func (w *verifier) canStartVerifying(s *service) bool {
 func (w *verifier) chooseServices(ctx context.Context, list []service) (chosen []service, err error) {
 	chosen = slices.DeleteFunc(slices.Clone(list), func(s service) bool { return !w.isCommittedTo(&s) })
 	w.sortByVoterUrgency(ctx, list)
-	w.justLeftService = false
+	w.justLeftService, w.funds = false, nil
 	for i := range list {
 		s, c := &list[i], w.candidates[list[i].Service]
 		if !w.canStartVerifying(s) || w.elapsedMS() < c.enrolAfter || w.justLeftService && s.Quorum != 0 {
@@ -153,6 +155,29 @@ func (w *verifier) declineReason(s *service, assigned int) string {
 	return s.unverifiableReason()
 }
 
+// voterFunds holds the ledger's values that decide whether a voter can afford another service.
+type voterFunds struct {
+	account
+	stakePerVote uint64
+}
+
+// readFunds reads the voter's funds once per step, however many services wait for voters, and again after an enrolment.
+func (w *verifier) readFunds(ctx context.Context) (*voterFunds, error) {
+	if w.funds != nil {
+		return w.funds, nil
+	}
+	stake, err := fetchParam(ctx, w.client, market.VoterStake)
+	if err != nil {
+		return nil, err
+	}
+	self, err := w.readAccount(ctx, w.account.Number)
+	if err != nil {
+		return nil, err
+	}
+	w.funds = &voterFunds{self, stake}
+	return w.funds, nil
+}
+
 // enrol checks that the voter has enough stake for one more service, and enrols if the service requires enrolment. It
 // returns the reason for declining the service, or "".
 func (w *verifier) enrol(ctx context.Context, s *service, chosen []service) (reason string, err error) {
@@ -164,10 +189,11 @@ func (w *verifier) enrol(ctx context.Context, s *service, chosen []service) (rea
 	}
 	c := w.candidates[s.Service]
 	c.enrolAfter = w.elapsedMS() + uint64(idlePollInterval.Milliseconds())
-	stake, err := fetchParam(ctx, w.client, market.VoterStake)
+	self, err := w.readFunds(ctx)
 	if err != nil {
 		return "", err
 	}
+	stake := self.stakePerVote
 	perService := saturatingMul(stake, 2) // a bond and a vote
 	if limit := cmp.Or(w.MaxStake, saturatingMul(perService, defaultStakeMultiple)); saturatingMul(perService, votes) > limit {
 		return fmt.Sprintf("another stake of %d would exceed --max-stake %d", perService, limit),
@@ -175,10 +201,6 @@ func (w *verifier) enrol(ctx context.Context, s *service, chosen []service) (rea
 	}
 	if s.Quorum == 0 {
 		return "", nil
-	}
-	self, err := w.readAccount(ctx, w.account.Number)
-	if err != nil {
-		return "", err
 	}
 	// A voter that cannot pay for its transactions loses stake. After the enrolment, each service needs a commitment, a
 	// reveal, the counting of the votes, and the departure.
@@ -190,6 +212,7 @@ func (w *verifier) enrol(ctx context.Context, s *service, chosen []service) (rea
 			w.leaveLeastUrgentService(ctx, s, chosen)
 	}
 	log := w.log.With("service", fmt.Sprintf("%x", s.Service))
+	w.funds = nil
 	if _, err := w.account.Send(ctx, &market.VoterEnrol{Service: market.ID(s.Service)}); err != nil {
 		c.enrolAfter = w.elapsedMS() + enrolRetryDelayMS
 		return "the ledger rejected the enrolment: " + err.Error(), logRejection(loggerOrDiscard(nil), "", err)
