@@ -48,6 +48,8 @@ func (x *arrival) defect(s *service) string {
 // imageDefect returns a reason if a frame is too small, or has used more than 1/margin of the tolerated delay.
 func (x *arrival) imageDefect(s *service, margin uint64) string {
 	switch {
+	case x.lines == 0 && s.Resolution != 0:
+		return "the camera delivers incomplete or invalid images"
 	case x.lines < s.Resolution:
 		return fmt.Sprintf("the camera delivers %dp, not %dp", x.lines, s.Resolution)
 	case s.DelayMS != 0 && x.ageMS > uint64(s.DelayMS)/margin:
@@ -133,6 +135,20 @@ func (s *service) requiredUptimeBps() uint16 {
 	return s.UptimeBps
 }
 
+// sentGapMS returns the longest gap that a service's verifiers can see before arrival i. It can exceed the arrival's
+// wait, because sendFrames skips the frames that follow a sent frame within half an interval. The caller holds the
+// lock.
+func (a *arrivalLog) sentGapMS(s *service, i int) uint64 {
+	wait := a.arrivals[i].wait
+	from := wait[0]
+	if a.arrivals[i].freeRunning && wait.length() > s.IntervalMS { // a shorter wait cannot make a frame late
+		for i--; i >= 0 && wait[0]-a.arrivals[i].wait[0] < s.IntervalMS/2; i-- {
+			from = a.arrivals[i].wait[0]
+		}
+	}
+	return wait[1] - from
+}
+
 // irregularity returns a reason if the waits above limitMS and the defective frames cause more than 1/margin of the
 // tolerated downtime, and the number of those arrivals. The caller holds the lock.
 func (a *arrivalLog) irregularity(s *service, limitMS, margin uint64) (reason string, misses int) {
@@ -140,13 +156,13 @@ func (a *arrivalLog) irregularity(s *service, limitMS, margin uint64) (reason st
 	var defective *arrival
 	for i := range a.arrivals {
 		x := &a.arrivals[i]
-		switch wait := x.wait.length(); {
+		switch wait, gap := x.wait.length(), a.sentGapMS(s, i); {
 		case x.freeRunning && x.imageDefect(s, margin) != "":
 			down += wait
 			defective = x
 			misses++
-		case wait > limitMS:
-			down += wait - s.IntervalMS
+		case wait > limitMS || gap > maxGapMS(s.IntervalMS):
+			down += gap - s.IntervalMS
 			longest = max(longest, wait)
 			misses++
 		}
@@ -214,11 +230,11 @@ func (a *arrivalLog) leaveReason(s *service, selected bool) string {
 func (a *arrivalLog) missedSince(s *service, from uint64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, x := range slices.Backward(a.arrivals) {
+	for i, x := range slices.Backward(a.arrivals) {
 		if x.wait[1] < from {
 			break
 		}
-		if x.defect(s) != "" {
+		if x.defect(s) != "" || a.sentGapMS(s, i) > maxGapMS(s.IntervalMS) {
 			return true
 		}
 	}

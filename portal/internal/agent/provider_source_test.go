@@ -123,6 +123,34 @@ func TestOccasionalDefectiveFramesCountAsDowntime(t *testing.T) {
 	}
 }
 
+func TestSkippedFramesLengthenACamerasGaps(t *testing.T) {
+	terms, frame := &service{IntervalMS: 2000, UptimeBps: 9900}, arrival{freeRunning: true}
+	for waits, misses := range map[[2]uint64]bool{
+		{800, 2450}:  true, // the provider skips every second frame, and sends the others 3.25 s apart
+		{400, 2450}:  false,
+		{1000, 2450}: false,
+		{999, 2000}:  false,
+	} {
+		camera := scriptSource(new(arrivalLog))
+		for range minArrivals {
+			camera.deliver(1, waits[0], frame)
+			camera.deliver(1, waits[1], frame)
+		}
+		require.Equal(t, misses, camera.declineReason(terms) != "", waits)
+		require.Equal(t, misses, camera.leaveReason(terms, true) != "", waits)
+		require.Equal(t, misses, camera.missedSince(terms, 0), waits)
+	}
+}
+
+func TestProviderDetectsTruncatedFrames(t *testing.T) {
+	w, img := newProvider(new(Provider), new(party)), testFrame(t, 240)
+	for range minArrivals {
+		w.recordFrame(img[:len(img)-20], w.ledgerTimeNow(), true)
+	}
+	terms := &service{IntervalMS: msPerHour, Resolution: 240}
+	require.Contains(t, w.sourceArrivals.leaveReason(terms, true), "incomplete")
+}
+
 func TestSilenceCountsOnlyWhileTheProviderIsConnected(t *testing.T) {
 	sensor, terms := scriptSource(new(arrivalLog)), &service{IntervalMS: 1000}
 	sensor.setConnected(false)

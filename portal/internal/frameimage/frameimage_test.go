@@ -61,7 +61,9 @@ func TestDecoderAcceptsOrdinaryImagesUnlessTruncated(t *testing.T) {
 		lines, err := d.Resolution(t.Context(), img)
 		require.NoError(t, err, name)
 		require.EqualValues(t, 36, lines, name)
-		_, err = d.Resolution(t.Context(), img[:len(img)-20])
+		_, err = d.Resolution(t.Context(), slices.Concat(img, make([]byte, 20)))
+		require.NoError(t, err, "%s with padding", name)
+		_, err = ReadHeader(img[:len(img)-20])
 		require.ErrorContains(t, err, "not a valid JPEG or PNG", name)
 	}
 	_, err := d.Resolution(t.Context(), progressiveJPEG(64, maxScans))
@@ -83,6 +85,17 @@ func TestReadHeaderRejectsExpensiveImages(t *testing.T) {
 		_, err := ReadHeader(img)
 		require.ErrorContains(t, err, want)
 	}
+}
+
+func TestCostIncludesBytesWithoutPixels(t *testing.T) {
+	var dot, photo bytes.Buffer
+	require.NoError(t, png.Encode(&dot, image.NewGray(image.Rect(0, 0, 1, 1))))
+	require.NoError(t, png.Encode(&photo, image.NewGray(image.Rect(0, 0, 1280, 720))))
+	filled, err := ReadHeader(append(dot.Bytes(), make([]byte, 900_000)...))
+	require.NoError(t, err)
+	ordinary, err := ReadHeader(photo.Bytes())
+	require.NoError(t, err)
+	require.Greater(t, filled.cost, ordinary.cost)
 }
 
 func TestDecoderSchedulesByWaitingTimePerCost(t *testing.T) {
@@ -123,7 +136,7 @@ func FuzzDecoder(f *testing.F) {
 		if err != nil {
 			return
 		}
-		require.LessOrEqual(t, h.cost, maxSidePixels*maxSidePixels*(basePasses+maxScans))
+		require.LessOrEqual(t, h.cost, maxSidePixels*maxSidePixels*(basePasses+maxScans)+costPerByte*len(img))
 		if h.cost > 1<<22 { // large images would only slow the fuzzer down
 			return
 		}

@@ -24,6 +24,15 @@ const (
 	maxScans = 64
 	// basePasses is the cost of decoding any image, as an equivalent number of scans.
 	basePasses = 8
+	// costPerByte is the cost of a byte that yields no pixel. A PNG of one pixel can be filled with empty blocks, for
+	// each of which the decoder builds Huffman tables.
+	costPerByte = 100
+)
+
+// These markers end an image.
+const (
+	jpegEnd = "\xff\xd9"
+	pngEnd  = "\x00\x00\x00\x00IEND"
 )
 
 // Header describes an image that is within the limits. The image's pixel data may still be corrupt.
@@ -35,18 +44,22 @@ type Header struct {
 	decode func(io.Reader) (image.Image, error)
 }
 
-// ReadHeader checks an image's format and limits. Its time is linear in the number of bytes.
+// ReadHeader checks an image's format and limits, and that it is not truncated. Its time is linear in the number of
+// bytes.
 func ReadHeader(img []byte) (Header, error) {
 	var h Header
 	var size image.Config
 	var scans int
+	var complete bool
 	var err error
 	switch (&feed.Frame{Image: img}).Format() {
 	case "jpeg":
-		h.decode, scans = jpeg.Decode, countScans(img)
+		var lastScan int
+		scans, lastScan = findScans(img)
+		h.decode, complete = jpeg.Decode, bytes.Contains(img[lastScan:], []byte(jpegEnd))
 		size, err = jpeg.DecodeConfig(bytes.NewReader(img))
 	case "png":
-		h.decode = png.Decode
+		h.decode, complete = png.Decode, bytes.Contains(img, []byte(pngEnd))
 		size, err = png.DecodeConfig(bytes.NewReader(img))
 	default:
 		err = errors.New("unknown format")
@@ -60,9 +73,11 @@ func ReadHeader(img []byte) (Header, error) {
 	case scans > maxScans:
 		return Header{}, fmt.Errorf("a JPEG frame with %d scans exceeds the limit of %d; encode it as a baseline JPEG",
 			scans, maxScans)
+	case !complete:
+		return Header{}, invalidImageError(io.ErrUnexpectedEOF)
 	}
 	h.Lines = uint16(min(size.Height, (size.Width*9+15)/16))
-	h.cost = max(1, size.Width*size.Height) * (basePasses + scans)
+	h.cost = size.Width*size.Height*(basePasses+scans) + costPerByte*len(img)
 	return h, nil
 }
 
@@ -70,11 +85,14 @@ func invalidImageError(cause error) error {
 	return fmt.Errorf("the frame is not a valid JPEG or PNG image: %w", cause)
 }
 
-// countScans returns an upper bound of a JPEG's scans. It counts scan headers wherever they occur, including those of
-// embedded thumbnails. A parser of segments could be made to skip bytes that the decoder reads.
-func countScans(img []byte) (n int) {
+// findScans returns an upper bound of a JPEG's scans, and the offset of the last scan. It counts scan headers wherever
+// they occur, including those of embedded thumbnails. A parser of segments could be made to skip bytes that the decoder
+// reads.
+func findScans(img []byte) (n, last int) {
 	for components := byte(1); components <= 4; components++ {
-		n += bytes.Count(img, []byte{0xff, 0xda, 0, 6 + 2*components, components})
+		header := []byte{0xff, 0xda, 0, 6 + 2*components, components}
+		n += bytes.Count(img, header)
+		last = max(last, bytes.LastIndex(img, header))
 	}
-	return n
+	return n, last
 }
