@@ -70,6 +70,17 @@ func TestDecoderAcceptsOrdinaryImagesUnlessTruncated(t *testing.T) {
 	require.NoError(t, err)
 }
 
+func TestDecoderIgnoresDataAfterTheImage(t *testing.T) {
+	var d Decoder
+	for name, img := range ordinaryImages(t) {
+		for _, trailer := range [][]byte{img, img[:len(img)-20], img[len(img)/2:]} {
+			lines, err := d.Resolution(t.Context(), slices.Concat(img, trailer))
+			require.NoError(t, err, name)
+			require.EqualValues(t, 36, lines, name)
+		}
+	}
+}
+
 func TestReadHeaderRejectsExpensiveImages(t *testing.T) {
 	var wide, animation bytes.Buffer
 	require.NoError(t, png.Encode(&wide, image.NewGray(image.Rect(0, 0, maxSidePixels+1, 1))))

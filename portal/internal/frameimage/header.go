@@ -6,6 +6,7 @@ package frameimage
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"image"
@@ -54,9 +55,8 @@ func ReadHeader(img []byte) (Header, error) {
 	var err error
 	switch (&feed.Frame{Image: img}).Format() {
 	case "jpeg":
-		var lastScan int
-		scans, lastScan = findScans(img)
-		h.decode, complete = jpeg.Decode, bytes.Contains(img[lastScan:], []byte(jpegEnd))
+		h.decode, scans = jpeg.Decode, countScans(img)
+		complete = bytes.Contains(skipJPEGHeaders(img), []byte(jpegEnd))
 		size, err = jpeg.DecodeConfig(bytes.NewReader(img))
 	case "png":
 		h.decode, complete = png.Decode, bytes.Contains(img, []byte(pngEnd))
@@ -85,14 +85,25 @@ func invalidImageError(cause error) error {
 	return fmt.Errorf("the frame is not a valid JPEG or PNG image: %w", cause)
 }
 
-// findScans returns an upper bound of a JPEG's scans, and the offset of the last scan. It counts scan headers wherever
-// they occur, including those of embedded thumbnails. A parser of segments could be made to skip bytes that the decoder
-// reads.
-func findScans(img []byte) (n, last int) {
+// countScans returns an upper bound of a JPEG's scans. It counts scan headers wherever they occur, including those of
+// embedded thumbnails. A parser of segments could be made to skip bytes that the decoder reads.
+func countScans(img []byte) (n int) {
 	for components := byte(1); components <= 4; components++ {
-		header := []byte{0xff, 0xda, 0, 6 + 2*components, components}
-		n += bytes.Count(img, header)
-		last = max(last, bytes.LastIndex(img, header))
+		n += bytes.Count(img, []byte{0xff, 0xda, 0, 6 + 2*components, components})
 	}
-	return n, last
+	return n
+}
+
+// skipJPEGHeaders skips the segments before a JPEG's first scan, which may hold thumbnails with their own end markers.
+// It stops early at any other data, so it never skips the end marker of a valid image.
+func skipJPEGHeaders(img []byte) []byte {
+	rest := img[2:]
+	for len(rest) >= 4 && rest[0] == 0xff {
+		// 0xd0 to 0xd9 have no length, 0xda begins a scan, and 0xff is padding.
+		if marker := rest[1]; marker < 0xc0 || marker >= 0xd0 && marker <= 0xda || marker == 0xff {
+			break
+		}
+		rest = rest[min(len(rest), 2+int(binary.BigEndian.Uint16(rest[2:]))):]
+	}
+	return rest
 }
