@@ -325,9 +325,10 @@ func (w *verifier) trackBrokers(ctx context.Context) {
 		}
 	}
 	for at, b := range w.brokerWatches {
-		// Keep all heartbeats running while a stream is still looking up its broker, because the stream may need this
-		// broker.
-		if !used[at] && !used[brokerInfo{}] {
+		// A stream that is still looking up its broker may need this heartbeat. Only those of the verifier's own brokers
+		// are kept, because a stranger can make one lookup fail forever while it moves another camera between brokers.
+		mayBeNeeded := used[brokerInfo{}] && w.ownBrokers.contains(at)
+		if !used[at] && !mayBeNeeded {
 			b.stop()
 			delete(w.brokerWatches, at)
 		}

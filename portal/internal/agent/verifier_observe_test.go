@@ -136,3 +136,23 @@ func TestHeartbeatFollowsABroker(t *testing.T) {
 	testenv.Eventually(t, "three beats", func() bool { return now.Load() > 3 })
 	require.Empty(t, h.stallsSince(reconnectGraceMS+1), "the connection lasts")
 }
+
+func TestHeartbeatsDoNotAccumulateWhileAStreamLacksItsBroker(t *testing.T) {
+	r, running := newProbeRig(false), 0
+	r.spawn = func(context.Context, func(context.Context)) context.CancelFunc {
+		running++
+		return func() { running-- }
+	}
+	own, moving := brokerInfo{"mqtt://own.invalid", [32]byte{1}}, new(frameStream)
+	r.ownBrokers.addressByKey = map[[32]byte]string{own.key: own.address}
+	r.assignments[id{1}] = &assignment{stream: moving}
+	moving.broker = own
+	r.trackBrokers(t.Context())
+	for i := range byte(100) {
+		moving.broker = brokerInfo{"mqtt://foreign.invalid", [32]byte{2, i}}
+		r.trackBrokers(t.Context())
+	}
+	require.Equal(t, 2, running)
+	require.Contains(t, r.brokerWatches, own, "the stream that lacks its broker may need this heartbeat")
+	require.Contains(t, r.brokerWatches, moving.broker)
+}
