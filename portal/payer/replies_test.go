@@ -90,6 +90,17 @@ func TestEndlessRepliesAreBounded(t *testing.T) {
 	}
 }
 
+func TestProtocolSwitchEndsTheCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		payer, r := scriptedPayer(t, func(conn net.Conn) {
+			readRequest(conn)
+			_, _ = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n")
+		})
+		require.Contains(t, outcome(payer, r), "101 for 0")
+		require.ErrorContains(t, payer.deviceFor(direct.ID{1}).fetchTerms(t.Context()), "101 Switching Protocols")
+	})
+}
+
 func TestUploadThatTheDeviceNeverReadsEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		payer, r := scriptedPayer(t, func(net.Conn) {})

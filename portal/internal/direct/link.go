@@ -51,6 +51,17 @@ func NewLink(seed *[32]byte, p Peer, portals []string) *Link {
 	return l
 }
 
+// RoundTrip implements http.RoundTripper. A response with status 101 has no body. http.Transport would return the
+// connection as that body, and the request's context could then no longer interrupt a read.
+func (l *Link) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := l.Transport.RoundTrip(r)
+	if err == nil && response.StatusCode == http.StatusSwitchingProtocols {
+		_ = response.Body.Close()
+		response.Body = http.NoBody
+	}
+	return response, err
+}
+
 // Via returns the device's address or the portal's URL, whichever the newest connection used.
 func (l *Link) Via() string { return *l.lastDialTarget.Load() }
 
