@@ -35,10 +35,7 @@ func (s *seller) checkClaimFee(self lastseen.Self, c *sellerChannel) error {
 		return httpserver.Unavailable.With("the fee for claiming this payment exceeds the device's --max-fee; " +
 			"nothing was charged")
 	}
-	affordable := self.Claims
-	if s.ownerKey == self.OwnerKey {
-		affordable += self.OwnerClaims
-	}
+	affordable := s.affordableClaims(self)
 	if affordable >= len(s.channels) { // s.channels includes c
 		return nil
 	}
@@ -51,12 +48,33 @@ func (s *seller) checkClaimFee(self lastseen.Self, c *sellerChannel) error {
 	if affordable >= needed {
 		return nil
 	}
-	s.feeWarning.Do(func() {
-		s.log.Warn("refusing payments, because the device cannot pay the fees of its claims; transfer tokens to its account",
-			"account", self.Account, "missing", uint64(needed-affordable)*uint64(fee))
-	})
+	s.warnOfMissingFees(self, needed-affordable)
 	return httpserver.Unavailable.With("the device cannot pay the fee for claiming this payment until its owner adds " +
 		"tokens; nothing was charged")
+}
+
+// affordableClaims returns the number of claims whose fees the device's keys can pay.
+func (s *seller) affordableClaims(self lastseen.Self) int {
+	if s.ownerKey == self.OwnerKey {
+		return self.Claims + self.OwnerClaims
+	}
+	return self.Claims
+}
+
+// warnIfNoClaimIsAffordable reports an empty account at startup. That is not an error: payers can use up the account,
+// and the free routes and the owner's routes must still work after a restart.
+func (s *seller) warnIfNoClaimIsAffordable(ctx context.Context) {
+	self, _ := s.ledgerView.Self(ctx) // without a record, the fee is 0
+	if self.ClaimFee > 0 && s.affordableClaims(self) == 0 {
+		s.warnOfMissingFees(self, 1)
+	}
+}
+
+func (s *seller) warnOfMissingFees(self lastseen.Self, claims int) {
+	s.feeWarning.Do(func() {
+		s.log.Warn("refusing payments, because the device cannot pay the fees of its claims; transfer tokens to its account",
+			"account", self.Account, "missing", uint64(claims)*uint64(self.ClaimFee))
+	})
 }
 
 // reservesFee reports whether the device expects to pay for claiming the channel. A promise below the fee reserves

@@ -3,8 +3,11 @@
 package agent
 
 import (
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -74,6 +77,19 @@ func TestSellerCountsTheOwnersBalance(t *testing.T) {
 	t.Parallel()
 	s := newFeeFixture(t, 0, true)
 	s.requireCallStatus(http.StatusOK, s.open(100), 6)
+}
+
+func TestSellerConnectsWithoutTokensForAClaim(t *testing.T) {
+	t.Parallel()
+	s := newFeeFixture(t, 0, false)
+	var log strings.Builder
+	d := *s.seller.Device
+	d.Promises, d.Logger = filepath.Join(t.TempDir(), "p"), slog.New(slog.NewTextHandler(&log, nil))
+	restarted, err := openSeller(&d)
+	require.NoError(t, err)
+	require.NoError(t, restarted.connect(t.Context()), "the owner's routes and the free routes need no tokens")
+	require.NoError(t, restarted.file.close())
+	require.Contains(t, log.String(), "missing=5")
 }
 
 // The limit applies to the whole process, so this test is not parallel.

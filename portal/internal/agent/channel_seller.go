@@ -129,20 +129,6 @@ func (s *seller) connect(ctx context.Context) error {
 	if s.claimants, err = claimantsOf(ctx, s.client, s.Key, s.Owner); err != nil {
 		return err
 	}
-	sender, _, err := s.senderFor(ctx, s.client, client.ChannelRecord{})
-	if err != nil {
-		return err
-	}
-	var funds struct {
-		Balance uint64 `json:",string"`
-	}
-	if err := getWithRetry(ctx, s.client, fmt.Sprintf("/v1/accounts/%d", sender.Number), &funds); err != nil {
-		return err
-	}
-	if fee := s.deviceAccount.Fee(); (s.ReadingPrice > 0 || s.Upstream != "") && funds.Balance < uint64(fee) {
-		return fmt.Errorf("account %d cannot pay the fee of a claim, %d; transfer tokens to it",
-			sender.Number, fee)
-	}
 	if s.file == nil {
 		err = s.openFile()
 	}
@@ -151,6 +137,9 @@ func (s *seller) connect(ctx context.Context) error {
 	}
 	if err == nil {
 		err = s.ledgerView.Start(ctx, direct.ID(s.id))
+	}
+	if err == nil && (s.ReadingPrice > 0 || s.Upstream != "") {
+		s.warnIfNoClaimIsAffordable(ctx)
 	}
 	s.connected.Store(err == nil)
 	return err
