@@ -5,10 +5,12 @@ package devicerelay
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"sync"
 	"time"
@@ -27,6 +29,8 @@ const (
 	maxPendingTunnelsPerAddress = 4
 	maxIdleTime                 = 5 * time.Minute
 	chunkSize                   = 20 << 10 // holds a TLS record
+	// probeInterval is the time between two checks that a payer whose data is being forwarded is still connected.
+	probeInterval = time.Second
 )
 
 // Tunnel connects a payer's WebSocket request to a device, and forwards data until either side disconnects. If Tunnel
@@ -54,7 +58,7 @@ func (r *Relay) Tunnel(w http.ResponseWriter, request *http.Request, s *Seller, 
 	if _, unused := r.tunnelEndsByToken.LoadAndDelete(token); unused {
 		return Refuse(http.StatusServiceUnavailable, "the device did not accept the tunnel; retry later")
 	}
-	serveTunnelEnd(w, request, payerEnd)
+	serveTunnelEnd(w, request, func(ws *websocket.Conn) { copyBothWays(ws, newProbingPipe(payerEnd, ws)) })
 	return nil
 }
 
@@ -64,38 +68,84 @@ func (r *Relay) Join(w http.ResponseWriter, request *http.Request, token string)
 	if !ok {
 		return Refuse(http.StatusNotFound, "no payer is waiting for this tunnel")
 	}
-	serveTunnelEnd(w, request, end.(net.Conn))
+	deviceEnd := end.(net.Conn)
+	defer deviceEnd.Close()
+	serveTunnelEnd(w, request, func(ws *websocket.Conn) { copyBothWays(ws, deviceEnd) })
 	return nil
 }
 
-func serveTunnelEnd(w http.ResponseWriter, request *http.Request, end net.Conn) {
-	defer end.Close()
+func serveTunnelEnd(w http.ResponseWriter, request *http.Request, forward func(*websocket.Conn)) {
 	if ws, err := new(websocket.Upgrader).Upgrade(w, request, nil); err == nil { // otherwise Upgrade has responded
 		defer context.AfterFunc(request.Context(), func() { _ = ws.Close() })()
-		copyBothWays(ws, end)
+		forward(ws)
 	}
+}
+
+// probingPipe is the portal's pipe from a payer to a device. A write fails once the payer has disconnected. The portal
+// cannot read that disconnect while the device leaves earlier data unread, so a device could otherwise use up the
+// tunnels of the payer's address. Devices are not probed, because their last data must arrive after they disconnect.
+type probingPipe struct {
+	net.Conn
+	payer *websocket.Conn
+}
+
+func newProbingPipe(pipe net.Conn, payer *websocket.Conn) probingPipe {
+	_ = pipe.SetWriteDeadline(time.Now().Add(probeInterval))
+	return probingPipe{pipe, payer}
+}
+
+// Write implements net.Conn.
+func (p probingPipe) Write(data []byte) (written int, err error) {
+	for {
+		n, err := p.Conn.Write(data[written:])
+		written += n
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			return written, err
+		}
+		// Unlike a ping, a pong needs no reply, which could time out behind the payer's upload.
+		if err := p.payer.WriteControl(websocket.PongMessage, nil, time.Time{}); err != nil {
+			return written, err
+		}
+		_ = p.SetWriteDeadline(time.Now().Add(probeInterval))
+	}
+}
+
+// payerConn is a payer's end of a tunnel. Close discards the data that the portal has not accepted yet.
+type payerConn struct {
+	net.Conn
+	ws *websocket.Conn
+}
+
+// Close implements net.Conn.
+func (c payerConn) Close() error {
+	_ = c.ws.Close() // copyBothWays may have closed it
+	return c.Conn.Close()
 }
 
 // DialTunnel returns a payer's connection to a device through a portal. ctx bounds only this call.
 func DialTunnel(ctx context.Context, portal string, device market.ID) (net.Conn, error) {
-	return dialTunnelEnd(ctx, portal, fmt.Sprintf("/v1/devices/%x/tunnel", device))
+	ws, err := dial(ctx, fmt.Sprintf("%s/v1/devices/%x/tunnel", strings.TrimSuffix(portal, "/"), device))
+	if err != nil {
+		return nil, err
+	}
+	return payerConn{pipeTo(ws), ws}, nil
 }
 
 // AcceptTunnel returns a device's connection to the payer that a Request announced. ctx bounds only this call.
 func AcceptTunnel(ctx context.Context, portal, token string) (net.Conn, error) {
-	return dialTunnelEnd(ctx, portal, "/v1/tunnels/"+token)
-}
-
-func dialTunnelEnd(ctx context.Context, portal, path string) (net.Conn, error) {
-	ws, err := dial(ctx, strings.TrimSuffix(portal, "/")+path)
+	ws, err := dial(ctx, strings.TrimSuffix(portal, "/")+"/v1/tunnels/"+token)
 	if err != nil {
 		return nil, err
 	}
-	// Return a pipe instead of the WebSocket. To interrupt a read, net/http sets a read deadline in the past. A pipe
-	// remains usable after such a timeout, but a WebSocket does not.
+	return pipeTo(ws), nil
+}
+
+// pipeTo returns a pipe that carries a WebSocket's data. To interrupt a read, net/http sets a read deadline in the
+// past. A pipe remains usable after such a timeout, but a WebSocket does not.
+func pipeTo(ws *websocket.Conn) net.Conn {
 	near, far := net.Pipe()
 	go copyBothWays(ws, far)
-	return near, nil
+	return near
 }
 
 // copyBothWays copies in both directions, and closes both connections when either of them ends, or when no data flows

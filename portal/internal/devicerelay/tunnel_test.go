@@ -9,9 +9,11 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -20,9 +22,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func TestTunnelDeliversEverythingBeforeItCloses(t *testing.T) {
-	var r Relay
-	ctx, seed := t.Context(), [32]byte{2}
+// serveRelay starts a portal for one device, whose account is 2.
+func serveRelay(t *testing.T, r *Relay, seed [32]byte) *httptest.Server {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		var refusal *Refusal
 		switch last := path.Base(request.URL.Path); last {
@@ -38,7 +39,14 @@ func TestTunnelDeliversEverythingBeforeItCloses(t *testing.T) {
 			_ = json.NewEncoder(w).Encode(refusal)
 		}
 	}))
-	defer server.Close()
+	t.Cleanup(server.Close)
+	return server
+}
+
+func TestTunnelDeliversEverythingBeforeItCloses(t *testing.T) {
+	var r Relay
+	ctx, seed := t.Context(), [32]byte{2}
+	server := serveRelay(t, &r, seed)
 	data, online, tokens := bytes.Repeat([]byte("sunny"), 1<<20), make(chan struct{}), make(chan string, 1)
 	var accepted atomic.Bool
 	go func() {
@@ -81,4 +89,27 @@ func TestTunnelDeliversEverythingBeforeItCloses(t *testing.T) {
 	r.Seller(2).tunnelCount.Store(maxTunnelsPerDevice)
 	_, err = DialTunnel(ctx, server.URL, market.ID{})
 	require.ErrorContains(t, err, "already has")
+}
+
+func TestDeviceThatStopsReadingCannotKeepAPayersTunnel(t *testing.T) {
+	var r Relay
+	ctx, seed, online := t.Context(), [32]byte{2}, make(chan struct{})
+	server := serveRelay(t, &r, seed)
+	joinWithoutReading := func(_ context.Context, q *Request) Reply {
+		if c, err := AcceptTunnel(ctx, server.URL, q.Tunnel); err == nil {
+			context.AfterFunc(ctx, func() { _ = c.Close() })
+		}
+		return Reply{}
+	}
+	go func() { _ = Sell(ctx, server.URL, seed, Offer{Calls: true}, func() { close(online) }, joinWithoutReading) }()
+	<-online
+	c, err := DialTunnel(ctx, server.URL, market.ID{})
+	require.NoError(t, err)
+	for chunk := make([]byte, chunkSize); err == nil; { // fills all buffers on the way to the device
+		require.NoError(t, c.SetWriteDeadline(time.Now().Add(probeInterval/4)))
+		_, err = c.Write(chunk)
+	}
+	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+	require.NoError(t, c.Close())
+	testenv.Eventually(t, "the end of the tunnel", func() bool { return r.Seller(2).tunnelCount.Load() == 0 })
 }
