@@ -69,6 +69,10 @@ type Provider struct {
 
 const offerRefreshInterval = 10 * time.Second
 
+// selectionPollInterval is how often a provider checks whether a waiting offer was selected. It is below
+// handoverGraceMS. Events usually arrive sooner, but a portal serves only a few event streams per client address.
+const selectionPollInterval = time.Second
+
 // publishTimeout bounds the wait for a broker to accept a message. Without it, an unresponsive broker could delay the
 // switch to a new broker beyond reconnectGraceMS.
 const publishTimeout = 5 * time.Second
@@ -93,6 +97,8 @@ type provider struct {
 	// awaitsStakeUnlock is set if the provider has postponed an offer until some locked stake unlocks, which will happen
 	// shortly.
 	awaitsStakeUnlock bool
+	// waitingOffers holds the services in which the account has a standing offer, but is not the active provider.
+	waitingOffers []id
 	// otherCameraServices holds the services in which the account offers another camera.
 	otherCameraServices map[market.ID]bool
 	// sensorArrivals measures the account's own sensor, and sourceArrivals measures Camera or From. measured receives a
@@ -274,6 +280,8 @@ func (w *provider) followServices(ctx context.Context) error {
 	events := w.serviceEvents(ctx, applied)
 	refreshTicker := time.NewTicker(offerRefreshInterval) // poll, as no event announces unlocked stake or a suspension
 	defer refreshTicker.Stop()
+	selectionTicker := time.NewTicker(selectionPollInterval)
+	defer selectionTicker.Stop()
 	for {
 		if w.awaitsStakeUnlock {
 			w.awaitsStakeUnlock = false
@@ -300,6 +308,10 @@ func (w *provider) followServices(ctx context.Context) error {
 		case <-refreshTicker.C:
 			refreshTicker.Reset(offerRefreshInterval)
 			if _, err := w.refreshOffers(ctx); err != nil {
+				return ignoreCancellation(ctx, err)
+			}
+		case <-selectionTicker.C:
+			if err := w.refreshIfSelected(ctx); err != nil {
 				return ignoreCancellation(ctx, err)
 			}
 		case <-w.measured:

@@ -51,19 +51,37 @@ func (w *provider) refreshOffers(ctx context.Context) (applied uint64, err error
 	return applied, nil
 }
 
+// refreshIfSelected calls refreshOffers if the ledger has selected a waiting offer.
+func (w *provider) refreshIfSelected(ctx context.Context) error {
+	if len(w.waitingOffers) == 0 {
+		return nil
+	}
+	offers, err := w.ownOffers(ctx, nil)
+	if err == nil && slices.ContainsFunc(w.waitingOffers, func(key id) bool { return offers[key].State == "active" }) {
+		_, err = w.refreshOffers(ctx)
+	}
+	return err
+}
+
 func (w *provider) updateProvidedServices(list []service, offers map[id]offer) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.waitingOffers = nil
 	mine, current := make(map[market.ID]*providedService), make(map[id]bool)
 	for i := range list {
 		s, key := &list[i], market.ID(list[i].Service)
 		if current[s.Service] = true; w.servesCameras {
 			s.IntervalMS = s.frameIntervalMS()
 		}
-		if state := offers[s.Service].State; state != "" && state != "leaving" && !w.hasOffered() {
+		state := offers[s.Service].State
+		standing := state != "" && state != "leaving"
+		if standing && !w.hasOffered() {
 			close(w.firstOfferMade)
 		}
 		if s.Active != w.account.Number {
+			if standing {
+				w.waitingOffers = append(w.waitingOffers, s.Service)
+			}
 			continue
 		}
 		if s.countsUnpaidTime() && w.Auditor == 0 {
