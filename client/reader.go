@@ -18,6 +18,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/edgebft/edgebft/internal/base/httpclient"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/contract/keyproof"
 	"github.com/edgebft/edgebft/protocols"
@@ -157,7 +158,7 @@ func (r *Reader) fetch(ctx context.Context, method, path, body string) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
-	response, err := noRedirectClient.Do(request)
+	response, err := httpclient.Do(&noRedirectClient, request)
 	if err != nil {
 		return nil, err
 	}

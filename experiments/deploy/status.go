@@ -16,6 +16,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/base/httpclient"
 	"github.com/edgebft/edgebft/internal/base/httpserver"
 	"github.com/edgebft/edgebft/internal/base/netaddr"
 )
@@ -158,7 +159,7 @@ func fetchWithHeader(
 	if err != nil {
 		return nil, nil, err
 	}
-	res, err := directClient.Do(req)
+	res, err := httpclient.Do(directClient, req)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/base/ctxtime"
+	"github.com/edgebft/edgebft/internal/base/httpclient"
 	"github.com/edgebft/edgebft/internal/base/warn"
 )
 
@@ -243,5 +244,5 @@ func (c *Client) requestURL(ctx context.Context, method, url string, h http.Head
 	if h != nil {
 		r.Header = h
 	}
-	return c.http.Do(r)
+	return httpclient.Do(c.http, r)
 }

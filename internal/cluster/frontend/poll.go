@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/httpclient"
 	"github.com/edgebft/edgebft/internal/base/httpserver"
 	"github.com/edgebft/edgebft/internal/base/warn"
 )
@@ -137,7 +138,7 @@ func get(ctx context.Context, transport http.RoundTripper, u *url.URL, maxBytes 
 		return nil, "", err
 	}
 	req.Header.Set("Edgebft-Background", "1") // a poll does not end a portal's idle period
-	res, err := transport.RoundTrip(req)
+	res, err := httpclient.RoundTrip(transport, req)
 	if err != nil {
 		return nil, "", err
 	}

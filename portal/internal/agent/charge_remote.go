@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/httpclient"
 	"github.com/edgebft/edgebft/portal/internal/ocpp"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -54,7 +55,7 @@ func postStartToken(ctx context.Context, target, token string) error {
 	}
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	request.Close = true
-	response, err := (&http.Client{Timeout: remoteStartTimeout}).Do(request)
+	response, err := httpclient.Do(&http.Client{Timeout: remoteStartTimeout}, request)
 	if err != nil {
 		return fmt.Errorf("cannot reach the charger; ask the station's operator for its URL: %w", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/base/httpclient"
 	"github.com/edgebft/edgebft/portal/internal/devicerelay"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -51,15 +52,9 @@ func NewLink(seed *[32]byte, p Peer, portals []string) *Link {
 	return l
 }
 
-// RoundTrip implements http.RoundTripper. A response with status 101 has no body. http.Transport would return the
-// connection as that body, and the request's context could then no longer interrupt a read.
+// RoundTrip implements http.RoundTripper. A response with status 101 has no body.
 func (l *Link) RoundTrip(r *http.Request) (*http.Response, error) {
-	response, err := l.Transport.RoundTrip(r)
-	if err == nil && response.StatusCode == http.StatusSwitchingProtocols {
-		_ = response.Body.Close()
-		response.Body = http.NoBody
-	}
-	return response, err
+	return httpclient.RoundTrip(l.Transport, r)
 }
 
 // Via returns the device's address or the portal's URL, whichever the newest connection used.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/app/federation/fedapi"
 	"github.com/edgebft/edgebft/internal/app/federation/relayer"
+	"github.com/edgebft/edgebft/internal/base/httpclient"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -72,7 +73,7 @@ func (h *hubPortal) post(ctx context.Context, r *relayer.Request) (*relayer.Resp
 	// Headers with a nil value are not sent. The Idempotency-Key entry still lets net/http resend the request if the
 	// server has closed an idle connection.
 	request.Header = http.Header{"User-Agent": nil, "Idempotency-Key": nil}
-	response, err := h.client.Do(request)
+	response, err := httpclient.Do(&h.client, request)
 	if errors.As(err, new(x509.UnknownAuthorityError)) {
 		err = fmt.Errorf("%w; pass the certificate of the hub's CA with --hub-ca", err)
 	}

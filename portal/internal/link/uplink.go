@@ -17,6 +17,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/base/ctxtime"
+	"github.com/edgebft/edgebft/internal/base/httpclient"
 	"github.com/edgebft/edgebft/internal/base/httpserver"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/contract/batcher"
@@ -117,7 +118,7 @@ func (u *uplink) call(ctx context.Context, method, path string, body []byte) ([]
 	if err != nil {
 		return nil, err
 	}
-	response, err := u.client.Do(request)
+	response, err := httpclient.Do(&u.client, request)
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/base/ctxtime"
+	"github.com/edgebft/edgebft/internal/base/httpclient"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -140,7 +141,7 @@ func (p *Peers) get(ctx context.Context, peer *url.URL, h market.Hash) ([]byte, 
 		return nil, err
 	}
 	r.Header.Set("Cache-Control", OnlyStored)
-	response, err := p.client.Do(r)
+	response, err := httpclient.Do(&p.client, r)
 	if err != nil {
 		return nil, err
 	}
