@@ -6,6 +6,7 @@ package sites
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -86,7 +87,8 @@ func freeAddress(t *testing.T, h host) string {
 }
 
 func (l *ledger) command(ctx context.Context, format string, args ...any) *exec.Cmd {
-	line := slices.Concat(l.commandPrefix, []string{testenv.Program(l.t, "edgebft")}, strings.Fields(fmt.Sprintf(format, args...)))
+	program := cmp.Or(l.program, testenv.Program(l.t, "edgebft"))
+	line := slices.Concat(l.commandPrefix, []string{program}, strings.Fields(fmt.Sprintf(format, args...)))
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.Dir = l.dir
 	return cmd

@@ -14,10 +14,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// host is the network of one ledger.
+// host is the machine of one ledger.
 type host struct {
 	ip            string
 	commandPrefix []string // the command prefix that enters the host's network namespace
+	program       string   // the installed edgebft; empty for the current sources
 }
 
 var loopback = host{ip: "127.0.0.1"}
@@ -54,7 +55,10 @@ func newHost(t *testing.T, number int) host {
 		ip addr add 10.78.$n.1/24 dev v$n; ip link set v$n up
 		ip -n h$n addr add 10.78.$n.2/24 dev eth0; ip -n h$n link set eth0 up; ip -n h$n link set lo up
 		ip -n h$n route add default via 10.78.$n.1`, number)
-	return host{fmt.Sprintf("10.78.%d.2", number), []string{"nsenter", fmt.Sprint("--net=/run/netns/h", number)}}
+	return host{
+		ip:            fmt.Sprintf("10.78.%d.2", number),
+		commandPrefix: []string{"nsenter", fmt.Sprint("--net=/run/netns/h", number)},
+	}
 }
 
 // dropPackets silently discards the packets from one ledger to another until restore is called.
