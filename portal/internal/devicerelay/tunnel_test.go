@@ -101,7 +101,9 @@ func TestDeviceThatStopsReadingCannotKeepAPayersTunnel(t *testing.T) {
 		}
 		return Reply{}
 	}
-	go func() { _ = Sell(ctx, server.URL, seed, Offer{Calls: true}, func() { close(online) }, joinWithoutReading) }()
+	go func() {
+		_ = Sell(ctx, server.URL, seed, Offer{Calls: true}, func() { close(online) }, joinWithoutReading)
+	}()
 	<-online
 	c, err := DialTunnel(ctx, server.URL, market.ID{})
 	require.NoError(t, err)
