@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"math"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/edgebft/edgebft/internal/consensus/mutation"
 	"github.com/edgebft/edgebft/protocols"
@@ -26,6 +27,10 @@ func alterOptions() []protocols.Option {
 // maxExtraMessages bounds the messages of one type that the attack "alter" sends in addition to the node's own. Without
 // a bound, answers to its copies could multiply without end.
 const maxExtraMessages = 256
+
+// maxByzantineDeliveries bounds the messages of one type that the attack "alter" changes for Byzantine nodes with
+// another plan. Two such nodes could otherwise turn each other's answers into requests without end.
+const maxByzantineDeliveries = 256
 
 // alterAttack treats each message type in its own, fixed way. An attack that mutates all messages at random stops the
 // protocol early, and its rare messages then never occur. Colluding nodes share the plan, so their mutants match.
@@ -51,7 +56,15 @@ type tactic struct {
 	// The attack skips the first "spared" messages, and then attacks one in "period".
 	spared, period int
 
-	sent, extra int
+	sent, extra, byzantineDeliveries int
+}
+
+// isVictim reports whether the tactic applies to a message for the given node.
+func (t *tactic) isVictim(l *lane, id protocols.NodeID) bool {
+	if l.isByzantine(id) && t.byzantineDeliveries >= maxByzantineDeliveries {
+		return false
+	}
+	return l.isOutsider(id) && t.victims>>(uint64(id)%64)&1 == 1
 }
 
 func newAlter(_ *protocols.Config, o protocols.Options) func() attacker {
@@ -94,10 +107,13 @@ func (a *alterAttack) send(l *lane, e protocols.Env, to protocols.Group, m proto
 		sendUnchanged(e, to, m)
 		return
 	}
-	victims, others := l.split(to, func(id protocols.NodeID) bool { return l.isOutsider(id) && t.victims>>(uint64(id)%64)&1 == 1 })
+	victims, others := l.split(to, func(id protocols.NodeID) bool { return t.isVictim(l, id) })
 	sendUnchanged(e, others, m)
 	if t.mutants == 0 || len(victims) == 0 {
 		return
+	}
+	if slices.ContainsFunc(victims, l.isByzantine) {
+		t.byzantineDeliveries++
 	}
 	sendAltered := func(seed uint64) {
 		sendUnchanged(e, victims, cmp.Or(l.mutator.Mutate(l.original(e, victims, m), mutation.Any, seed), m))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/consensus/mutation"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -45,6 +46,36 @@ func TestAlter(t *testing.T) {
 	}
 	require.Greater(t, altered, 10)
 	require.Greater(t, withheld, 10)
+}
+
+// Two attackers that turn each other's answers into requests would otherwise use up the budget of a schedule.
+func TestAlterLimitsOnlyTheMutantsForOtherByzantineNodes(t *testing.T) {
+	const byzantine, correct = 1, 2
+	original := encode(t, newVote(3))
+	var attacked int
+	for plan := range int64(10) {
+		b := startAttack(t, "alter", 0, map[string]int64{"plan": plan, "altered": 1000, "withheld": 0})
+		b.node.(*node).lane.Collude(&mutation.Accomplices{Nodes: protocols.Group{0, byzantine}})
+		countMutants := func() map[protocols.NodeID]int {
+			for range 4 * maxByzantineDeliveries {
+				b.inner.env.Multicast(allNodes, newVote(3))
+			}
+			mutants := make(map[protocols.NodeID]int)
+			for _, s := range b.takeSent() {
+				if encode(t, s.m) != original {
+					mutants[s.to]++
+				}
+			}
+			return mutants
+		}
+		early, late := countMutants(), countMutants()
+		require.Zero(t, late[byzantine], "plan %d", plan)
+		require.Equal(t, early[correct] > 0, late[correct] > 0, "plan %d", plan)
+		if early[byzantine] > 0 && early[correct] > 0 {
+			attacked++
+		}
+	}
+	require.Positive(t, attacked)
 }
 
 // The attack "mutate" uses a type's declared mutations, and also changes the fields that they leave alone.

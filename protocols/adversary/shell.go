@@ -4,6 +4,7 @@ package adversary
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/consensus/mutation"
@@ -145,6 +146,11 @@ func (l *lane) isActive() bool {
 // isOutsider reports whether id is neither this node nor a colluding node, and so may be attacked.
 func (l *lane) isOutsider(id protocols.NodeID) bool {
 	return id != l.self() && l.colluders.Index(id) < 0
+}
+
+// isByzantine reports whether the host has named id as a Byzantine node, whichever attack it runs.
+func (l *lane) isByzantine(id protocols.NodeID) bool {
+	return l.accomplices != nil && slices.Contains(l.accomplices.Nodes, id)
 }
 
 // split partitions the receivers into those that the predicate accepts and those that it rejects. This node is left out
