@@ -91,6 +91,11 @@ func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Durati
 	if ok && now.Sub(l.start) < 10*backup {
 		return
 	}
+	// The backups may have ordered some of this window's requests in the previous window. Wait for more samples, because
+	// a window without a comparison would end the suspicion.
+	if !ok && l.wasSlow && l.current[0].count < minLatencySamples {
+		return
+	}
 	slow := ok && master > backup/1000*x.limits.maxLatencyRatioPerMille
 	if ok && x.announce.enabled && master-backup > x.latencyGapLimit(backup) {
 		slow = true // the test of Ω above waits for a suspension of ANNOUNCE
