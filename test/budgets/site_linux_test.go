@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -23,6 +24,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/base/memory"
 	"github.com/edgebft/edgebft/internal/contract/usageview"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
@@ -59,8 +61,8 @@ type site struct {
 	loadCtx context.Context // its cause is the load's error
 }
 
-// runFullSite fills an application's budget and keeps it full under load. It then requires that a blank replica
-// catches up, and that a backup can be restored. No process may exceed the memory limit.
+// runFullSite fills an application's budget and keeps it full under load. It then requires that a lagging and a blank
+// replica catch up, and that a backup can be restored. No process may exceed the memory limit.
 func runFullSite(t *testing.T, app application) {
 	s := newSite(t, app)
 	s.up()
@@ -75,6 +77,7 @@ func runFullSite(t *testing.T, app application) {
 	t.Logf("after %v: %s", time.Since(began).Round(time.Second), s.usage().Describe())
 	s.requireProcessesAlive()
 
+	s.pauseUntilFarBehind(1)
 	s.replaceDisk(2)
 	backup := filepath.Join(t.TempDir(), "full.backup")
 	s.run("cluster backup " + s.dir + " " + backup)
@@ -131,7 +134,7 @@ func (s *site) run(line string) []byte {
 	cmd := s.command(s.t.Context(), line)
 	cmd.Stderr = &stderr
 	cmd.Env = append(cmd.Environ(), fmt.Sprint(limitEnvVar, "=", s.memoryLimit), killsEnvVar+"="+s.killsFile(),
-		fmt.Sprint("GOMEMLIMIT=", s.memoryLimit-s.memoryLimit/10))
+		fmt.Sprint("GOMEMLIMIT=", memory.SoftLimit(s.memoryLimit)))
 	out, err := cmd.Output()
 	require.NoError(s.t, err, "%s: %s%s%s", line, out, &stderr, s.killed())
 	return out
@@ -217,20 +220,54 @@ func (s *site) requireProcessesAlive() {
 	s.t.Logf("peak resident MiB, of %d: %s", s.memoryLimit>>20, strings.Join(peaks, ", "))
 }
 
+// farBehind is a number of requests that a replica can make up only by a state transfer.
+const farBehind = 6000
+
+// pauseUntilFarBehind makes a replica fetch a state while it still holds its own, which takes the most memory.
+func (s *site) pauseUntilFarBehind(replica int) {
+	transfers, pid := s.transfersOf(replica), s.pidIn(filepath.Join(s.replicaDir(replica), "pid"))
+	target := s.statuses()[0].Said.Height + farBehind
+	require.NoError(s.t, syscall.Kill(pid, syscall.SIGSTOP))
+	defer syscall.Kill(pid, syscall.SIGCONT) // a stopped process could not be shut down after a failure
+	s.await("the paused replica is far behind", fillTimeout, func() bool { return s.statuses()[0].Said.Height > target })
+	require.NoError(s.t, syscall.Kill(pid, syscall.SIGCONT))
+	s.awaitCaughtUp(replica, target)
+	require.Greater(s.t, s.transfersOf(replica), transfers)
+}
+
 // replaceDisk restarts a replica without its data, and waits until a state transfer has let it catch up.
 func (s *site) replaceDisk(replica int) {
-	dir := filepath.Join(s.dir, deploy.ReplicaName(replica))
+	dir := s.replicaDir(replica)
 	require.NoError(s.t, syscall.Kill(s.pidIn(filepath.Join(dir, "pid")), syscall.SIGKILL))
 	s.await("the replica is down", testenv.Hang, func() bool { return s.statuses()[replica].State == "down" })
 	require.NoError(s.t, os.RemoveAll(filepath.Join(dir, node.DataDir)))
 	height := s.statuses()[0].Said.Height
 	s.run("cluster up --wait 2m " + s.dir)
-	s.await("the blank replica has caught up", testenv.Hang, func() bool {
+	s.awaitCaughtUp(replica, height)
+	require.Positive(s.t, s.transfersOf(replica))
+	s.run("cluster status --check " + s.dir)
+}
+
+func (s *site) awaitCaughtUp(replica int, height uint64) {
+	s.await(fmt.Sprintf("replica %d has caught up", replica), testenv.Hang, func() bool {
 		said := s.statuses()[replica].Said
 		return said.Height > height && !said.Learns && said.Behind == ""
 	})
-	require.Regexp(s.t, `edgebft_events_total\{.*kind="transfer"\} [1-9]`, s.metricsOf(dir))
-	s.run("cluster status --check " + s.dir)
+}
+
+func (s *site) replicaDir(replica int) string {
+	return filepath.Join(s.dir, deploy.ReplicaName(replica))
+}
+
+var transferEvents = regexp.MustCompile(`edgebft_events_total\{.*kind="transfer"\} (\d+)`)
+
+// transfersOf returns the number of a replica's events about state transfers.
+func (s *site) transfersOf(replica int) int {
+	match := transferEvents.FindStringSubmatch(s.metricsOf(s.replicaDir(replica)))
+	require.NotNil(s.t, match)
+	count, err := strconv.Atoi(match[1])
+	require.NoError(s.t, err)
+	return count
 }
 
 func (s *site) metricsOf(nodeDir string) string {

@@ -55,7 +55,7 @@ var fullStore = application{
 	configure:    fmt.Sprintf("cluster upgrade --set state_budget=%dB", storeBudget),
 	budgetBytes:  storeBudget,
 	maxUsedBytes: storeBudget,
-	memoryLimit:  4 * storeBudget, // three times the budget, as the manual advises, and the program itself
+	memoryLimit:  4 * storeBudget, // three times the budget and 64 MiB, as the manual advises
 	load:         writeRecords,
 	isFull:       func(s *usageview.Status) bool { return s.UsedBytes > storeBudget*99/100 },
 }
