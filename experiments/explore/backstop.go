@@ -31,7 +31,7 @@ func backstopBound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 		prefix, bound = backupOptionPrefix, (8+1)*o.Duration("client_timeout_max")
 	}
 	bound += 4 * o.Duration(prefix+"client_timeout_max")
-	if e.FaultModel == protocols.CrossFault {
+	if e.Name == "xpaxos" {
 		// At least one group is correct. In each of the others, the wait of 48 timeouts may restart once.
 		groups := min(new(big.Int).Binomial(int64(s.N), int64(s.F+1)).Uint64(), maxCountedGroups)
 		return bound + time.Duration(groups-1)*(2*48*o.Duration("request_timeout")+o.Duration("view_change_timeout"))
