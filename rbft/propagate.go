@@ -60,7 +60,7 @@ const (
 	timerWantBodies uint32 = 0x0504
 
 	// maxRequestsPerPropagate bounds the requests in one PROPAGATE or FETCH-REQUESTS. A PROPAGATE is also sent as soon
-	// as its size reaches maxPropagateBytes.
+	// as its size reaches maxPropagateBytes, with one exception; see propagate.
 	maxRequestsPerPropagate = 256
 	maxPropagateBytes       = 64 << 10
 	maxOpenQueries          = 1 << 14
@@ -252,10 +252,19 @@ func (x *propagation) postReadyRequests() {
 }
 
 // propagate puts a request into the next PROPAGATE.
+//
+// A request that fills a PROPAGATE alone still waits for the timer. If a client has omitted a primary, the request is
+// ready there as soon as a peer forwards it. The primary's PRE-PREPARE would otherwise queue behind n-1 copies of the
+// body, and its instance would appear slow.
 func (x *propagation) propagate(q *poolEntry) {
+	if x.outbox.bytes >= maxPropagateBytes {
+		x.flushOutbox()
+	}
+	size := len(q.body.Op) + len(q.body.Auth)
 	x.outbox.requests = append(x.outbox.requests, *q.body)
-	x.outbox.bytes += len(q.body.Op) + len(q.body.Auth)
-	if len(x.outbox.requests) >= maxRequestsPerPropagate || x.outbox.bytes >= maxPropagateBytes {
+	x.outbox.bytes += size
+	fillsAlone := size >= maxPropagateBytes
+	if len(x.outbox.requests) >= maxRequestsPerPropagate || x.outbox.bytes >= maxPropagateBytes && !fillsAlone {
 		x.flushOutbox()
 	} else if x.outbox.timer == 0 {
 		x.outbox.timer = x.env.SetTimer(x.batchDelay(), timerPropagate, 0)

@@ -164,9 +164,25 @@ func TestPropagateIsSentAsSoonAsItIsFull(t *testing.T) {
 		}
 		require.Len(t, l.Sends, messages, "%d free places", free)
 		l = startLane(t, newPropagation)
-		l.post(&requestPost{requestOfSize(1, maxPropagateBytes-protocols.SignatureSize-free)})
+		const half = maxPropagateBytes/2 - protocols.SignatureSize
+		l.post(&requestPost{requestOfSize(1, half)})
+		l.post(&requestPost{requestOfSize(2, half-free)})
 		require.Len(t, l.Sends, messages, "%d free bytes", free)
 	}
+}
+
+// A primary's PRE-PREPARE must not queue behind the copies of a large body.
+func TestLargeRequestIsReadyBeforeItIsPropagated(t *testing.T) {
+	const size = maxPropagateBytes - protocols.SignatureSize
+	l := startLane(t, newPropagation)
+	l.receive(1, &Propagate{Requests: []protocols.Request{*requestOfSize(1, size)}})
+	require.Len(t, postedTo[*readyPost](l.Host, laneMonitor), 1)
+	require.Empty(t, l.Sends)
+	l.post(&requestPost{requestOfSize(2, size)})
+	l.node.Timeout(protocols.Timer{Kind: timerPropagate})
+	sent := scripted.Sent[*Propagate](l.Host)
+	require.Len(t, sent, 2)
+	require.Len(t, sent[0].Requests, 1)
 }
 
 func TestRepeatedStableCheckpointReleasesNoBody(t *testing.T) {
