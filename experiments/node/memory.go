@@ -11,10 +11,11 @@ import (
 	"github.com/edgebft/edgebft/internal/contract/usageview"
 )
 
-// setMemoryLimit makes the garbage collector respect a memory limit, unless GOMEMLIMIT is set.
+// setMemoryLimit makes the garbage collector respect a memory limit, unless GOMEMLIMIT is set. A tenth of the limit is
+// reserved for the binary and for kernel buffers.
 func setMemoryLimit(limit int64) {
 	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(min(memory.SoftLimit(limit), debug.SetMemoryLimit(-1)))
+		debug.SetMemoryLimit(min(limit-limit/10, debug.SetMemoryLimit(-1)))
 	}
 }
 

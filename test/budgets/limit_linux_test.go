@@ -50,18 +50,18 @@ func enforceMemoryLimit(limit int64) {
 }
 
 // peakResidentBytes returns a process's peak resident memory without the pages of its program file, which the kernel
-// would evict instead of killing the process.
+// would evict instead of killing the process. Linux counts them as shared memory if the program was built in a tmpfs.
 func peakResidentBytes(pid string) (int64, error) {
 	status, err := os.ReadFile(filepath.Join("/proc", pid, "status"))
 	if err != nil {
 		return 0, err
 	}
-	var peakKiB, fileKiB int64
-	for name, value := range map[string]*int64{"VmHWM:": &peakKiB, "RssFile:": &fileKiB} {
+	var peakKiB, fileKiB, sharedKiB int64
+	for name, value := range map[string]*int64{"VmHWM:": &peakKiB, "RssFile:": &fileKiB, "RssShmem:": &sharedKiB} {
 		_, rest, _ := strings.Cut(string(status), name)
 		if _, err := fmt.Sscan(rest, value); err != nil {
 			return 0, fmt.Errorf("reading %s of process %s: %w", name, pid, err)
 		}
 	}
-	return (peakKiB - fileKiB) << 10, nil
+	return (peakKiB - fileKiB - sharedKiB) << 10, nil
 }

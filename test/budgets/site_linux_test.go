@@ -24,7 +24,6 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/base/memory"
 	"github.com/edgebft/edgebft/internal/contract/usageview"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
@@ -134,7 +133,7 @@ func (s *site) run(line string) []byte {
 	cmd := s.command(s.t.Context(), line)
 	cmd.Stderr = &stderr
 	cmd.Env = append(cmd.Environ(), fmt.Sprint(limitEnvVar, "=", s.memoryLimit), killsEnvVar+"="+s.killsFile(),
-		fmt.Sprint("GOMEMLIMIT=", memory.SoftLimit(s.memoryLimit)))
+		fmt.Sprint("GOMEMLIMIT=", s.memoryLimit-s.memoryLimit/10))
 	out, err := cmd.Output()
 	require.NoError(s.t, err, "%s: %s%s%s", line, out, &stderr, s.killed())
 	return out

@@ -29,16 +29,6 @@ func Limits() (total, usable int64) {
 	return limits(os.ReadFile, cgroup.Own().Memory(), bits.UintSize)
 }
 
-// minReserveBytes covers the binary, and the amount by which the heap overshoots a soft limit while a state is decoded
-// on a busy machine. Neither shrinks with the limit.
-const minReserveBytes = 64 << 20
-
-// SoftLimit returns the garbage collector's limit for a process that is killed at the given limit. It reserves a tenth
-// or minReserveBytes, whichever is more, but at most a quarter.
-func SoftLimit(limit int64) int64 {
-	return limit - max(limit/10, min(minReserveBytes, limit/4))
-}
-
 func limits(readFile func(string) ([]byte, error), cgroupLimit int64, wordBits int) (total, usable int64) {
 	machine, _ := readFile("/proc/meminfo") // only Linux has these files
 	process, _ := readFile("/proc/self/status")

@@ -38,9 +38,3 @@ func TestLiveCountsReachableObjects(t *testing.T) {
 	require.Greater(t, Live(), int64(len(state)))
 	runtime.KeepAlive(state)
 }
-
-func TestSoftLimitReservesMoreOfASmallLimit(t *testing.T) {
-	for limitMiB, wantMiB := range map[int64]int64{64: 48, 256: 192, 512: 448, 640: 576, 2000: 1800} {
-		require.Equal(t, wantMiB<<20, SoftLimit(limitMiB<<20), "%d MiB", limitMiB)
-	}
-}
