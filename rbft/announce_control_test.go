@@ -69,9 +69,11 @@ func TestLatencyGapAndThroughputDecideAVoteOnlyUnderPropagate(t *testing.T) {
 	}{
 		"omega": {func(x *monitor, l *latencyWindows, now protocols.Time) {
 			x.limits.maxLatencyRatioPerMille = 1 << 20
-			for range minLatencySamples {
-				x.checkLatency(l, 1, 3*ms, now, reasonUnfairMaster)
-				x.checkLatency(l, 0, 600*ms, now, reasonUnfairMaster)
+			for _, orderedAt := range []protocols.Time{now, now.Add(600 * ms)} {
+				for range samplesPerWindow {
+					x.checkLatency(l, 1, 3*ms, orderedAt, reasonUnfairMaster)
+					x.checkLatency(l, 0, 600*ms, orderedAt, reasonUnfairMaster)
+				}
 			}
 		}, 2},
 		"delta": {func(x *monitor, _ *latencyWindows, now protocols.Time) {

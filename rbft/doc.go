@@ -93,8 +93,8 @@
 //     orders them. Ω compares a client's mean latency in the master and in the best backup, after 20 requests. Option
 //     omega_ratio, also in the published prototype, compares latencies per client and overall: with closed-loop clients
 //     the master paces all instances, so their throughputs do not differ. A master with twice the backup's latency in
-//     two consecutive windows is replaced. If the backups have too few samples in the second window, that window grows
-//     to at most 20 requests. A new master has at least 8Λ for the requests that it inherits.
+//     two consecutive windows is replaced. The second window counts only requests that were dispatched after the first
+//     had ended. A new master has at least 8Λ for the requests that it inherits.
 //  19. Instances are not throttled individually. While execution lags, nodes accept no new client requests, so the
 //     backpressure slows all instances equally.
 //

@@ -70,7 +70,10 @@ func (x *monitor) recordLatency(c protocols.NodeID, instance int, took time.Dura
 }
 
 func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Duration, now protocols.Time, why string) {
-	if l.wasSlow && x.precedesSuspension(l.start, now, took) {
+	// Only requests that were dispatched after a slow window can confirm it. The backlog of one stall would otherwise make
+	// two windows slow. A backup that ordered those requests earlier would also have too few samples for a comparison.
+	dispatchedEarlier := took > now.Sub(l.start)
+	if l.wasSlow && (dispatchedEarlier || x.precedesSuspension(l.start, now, took)) {
 		return
 	}
 	l.current[instance] = l.current[instance].add(latencySum{took, 1})
@@ -89,11 +92,6 @@ func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Durati
 	master, backup, ok := meanLatencies(minLatencySamples/2, func(k int) latencySum { return l.current[k] },
 		x.instanceCount)
 	if ok && now.Sub(l.start) < 10*backup {
-		return
-	}
-	// The backups may have ordered some of this window's requests in the previous window. Wait for more samples, because
-	// a window without a comparison would end the suspicion.
-	if !ok && l.wasSlow && l.current[0].count < minLatencySamples {
 		return
 	}
 	slow := ok && master > backup/1000*x.limits.maxLatencyRatioPerMille

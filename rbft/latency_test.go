@@ -9,32 +9,34 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// orderRequests gives the monitor one latency sample per second from an instance.
-func orderRequests(l *testLane[*monitor], w *latencyWindows, instance, requests int, latency time.Duration) {
+const samplesPerWindow = minLatencySamples / 2
+
+// orderRequests gives the monitor latency samples from an instance, one after each interval.
+func orderRequests(l *testLane[*monitor], w *latencyWindows, instance, requests int, interval, latency time.Duration) {
 	for range requests {
-		l.Now = l.Now.Add(time.Second)
+		l.Now = l.Now.Add(interval)
 		l.node.checkLatency(w, instance, latency, l.Now, reasonSlowMaster)
 	}
 }
 
-// The backup has already ordered some requests of the second window when the master ends the first.
-func TestBackupsLeadDoesNotHideASecondSlowWindow(t *testing.T) {
-	const window = minLatencySamples / 2
-	for lead := range window/2 + 1 {
+// The master stalls, and its backlog straddles the end of a latency window. The backup has ordered that backlog within
+// the first window. Only the master's latency for later requests decides the vote.
+func TestSecondSlowWindowCountsOnlyLaterRequests(t *testing.T) {
+	const stall = 400 * ms
+	for backlog := range samplesPerWindow {
 		for latency, votes := range map[time.Duration]bool{3 * ms: false, 10 * ms: true} {
 			l := startLane(t, newMonitor)
 			w := newLatencyWindows(2, l.Now)
-			orderRequests(l, w, 1, window+lead, 3*ms)
-			orderRequests(l, w, 0, window, 10*ms)
-			orderRequests(l, w, 0, lead, latency)
-			for range minLatencySamples - lead {
-				if l.node.votes.own.voted {
-					break
-				}
-				orderRequests(l, w, 1, 1, 3*ms)
-				orderRequests(l, w, 0, 1, latency)
+			orderRequests(l, w, 1, samplesPerWindow+backlog, time.Second, 3*ms)
+			orderRequests(l, w, 0, samplesPerWindow-1, 0, 3*ms)
+			orderRequests(l, w, 0, 1+backlog, ms, stall)
+			require.True(t, w.wasSlow)
+			for range samplesPerWindow {
+				require.False(t, l.node.votes.own.voted, "backlog %d, latency %v", backlog, latency)
+				orderRequests(l, w, 1, 1, time.Second, 3*ms)
+				orderRequests(l, w, 0, 1, latency-3*ms, latency)
 			}
-			require.Equal(t, votes, l.node.votes.own.voted, "lead %d, latency %v", lead, latency)
+			require.Equal(t, votes, l.node.votes.own.voted, "backlog %d, latency %v", backlog, latency)
 		}
 	}
 }
@@ -42,10 +44,10 @@ func TestBackupsLeadDoesNotHideASecondSlowWindow(t *testing.T) {
 func TestLatencyWindowEndsWithoutABackup(t *testing.T) {
 	l := startLane(t, newMonitor)
 	w := newLatencyWindows(2, l.Now)
-	orderRequests(l, w, 1, minLatencySamples/2, 3*ms)
-	orderRequests(l, w, 0, minLatencySamples/2, 10*ms)
+	orderRequests(l, w, 1, samplesPerWindow, time.Second, 3*ms)
+	orderRequests(l, w, 0, samplesPerWindow, time.Second, 10*ms)
 	require.True(t, w.wasSlow)
-	orderRequests(l, w, 0, minLatencySamples, 10*ms)
+	orderRequests(l, w, 0, samplesPerWindow, time.Second, 10*ms)
 	require.False(t, w.wasSlow)
 	require.False(t, l.node.votes.own.voted)
 }
