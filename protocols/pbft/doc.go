@@ -69,7 +69,8 @@
 //     the incarnation of its sender's last disk loss, and NEW-VIEW repeats it for each of its VIEW-CHANGEs. A replica
 //     that has recorded a later incarnation rejects both (noteIncarnation, usesVoidViewChange), and 2f+1 replicas
 //     record the loss durably before the learner votes again. Such a NEW-VIEW becomes acceptable again once the replica
-//     announces that it votes only in that view or later ones.
+//     announces that it votes only in that view or later ones. This rule has a known liveness failure: replicas do not
+//     relay a disk loss, so a Byzantine replica can void its VIEW-CHANGEs at one backup while the primaries count them.
 //  12. The log is compacted only if the state at h, or a later one, is durable. That happens at the shell's periodic
 //     snapshots, and after maxViewRecords view change records, which force a snapshot if necessary. A log whose
 //     snapshot is unreadable counts as a lost disk.
