@@ -73,9 +73,10 @@ func TestFollowersAreBound(t *testing.T) {
 func TestEveryStatementIsSeenAndBound(t *testing.T) {
 	testenv.Campaign(t)
 	cases := map[string][]scheduleSet{
-		"pag":       {{protocol: "pag", seeds: 10}},
-		"followers": {{protocol: "pbft", strategy: "followers", seeds: 13}},
-		"xpaxos":    {{protocol: "xpaxos", strategy: "traitors", option: "detect=true", seeds: 40}},
+		"pag":    {{protocol: "pag", seeds: 10}},
+		"xpaxos": {{protocol: "xpaxos", strategy: "traitors", option: "detect=true", seeds: 40}},
+		// Only a few schedules convict a relay.
+		"followers": {{protocol: "pbft", strategy: "followers", seeds: 80}},
 		// Only a few schedules re-propose a value with its quorum of prevotes, so this needs many seeds.
 		"tendermint": {{protocol: "tendermint", strategy: "views", seeds: 40}},
 	}

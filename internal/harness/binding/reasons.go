@@ -22,6 +22,8 @@ var builtinExceptions = map[string]string{
 		"cover them (PBFT, RBFT, XPaxos), digests_test.go tests it.",
 	"any protocols.Request.Signed": "It only selects how Auth is verified, and a MAC never verifies as a signature.",
 
+	"smr.Certificate.(path)": "A certificate describes the ledger, not an instance. Its signatures cover its epoch.",
+
 	"abstract.Abort.Sum":                 "It is ignored if the history is present, and signed in its place otherwise.",
 	"abstract.Fetched.(unsealed)":        reasonDigest,
 	"abstract.Req.Init":                  reasonOwnProof,
