@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -246,6 +247,13 @@ func (r *pageRunner) await(j *shellJob, pattern string) string {
 }
 
 func (r *pageRunner) interrupt(j *shellJob) {
+	defer func() {
+		if !j.hasExited() {
+			_ = j.cmd.Process.Signal(syscall.SIGQUIT) // prints its goroutines
+			<-j.done
+			r.Logf("%s: %s", j.line, j.output())
+		}
+	}()
 	_ = j.cmd.Process.Signal(os.Interrupt) // it may have exited
 	testenv.Eventually(r, j.line+" exits", j.hasExited)
 	if assert.Zero(r, j.cmd.ProcessState.ExitCode(), j.line); r.Failed() {

@@ -67,7 +67,9 @@ func New(c Config) (Broker, error) {
 	if c.Most == 0 {
 		c.Most = 4096
 	}
-	limiter := &limitListener{Listener: c.Listener, maxConns: c.Most, connsPerHost: make(map[string]int)}
+	limiter := &limitListener{
+		Listener: c.Listener, maxConns: c.Most, conns: make(map[net.Conn]bool), connsPerHost: make(map[string]int),
+	}
 	ln := net.Listener(limiter)
 	if c.TLS != nil {
 		ln = tls.NewListener(ln, c.TLS)

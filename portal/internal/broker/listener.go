@@ -23,8 +23,9 @@ type limitListener struct {
 	maxConns int
 
 	mu           sync.Mutex
-	totalConns   int
+	conns        map[net.Conn]bool
 	connsPerHost map[string]int
+	closing      bool // set by closeConns
 }
 
 // Accept implements net.Listener.
@@ -39,30 +40,30 @@ func (l *limitListener) Accept() (net.Conn, error) {
 			continue
 		}
 		host, _, _ := net.SplitHostPort(c.RemoteAddr().String())
-		if !l.acquire(host) {
+		if !l.acquire(c, host) {
 			_ = c.Close()
 			continue
 		}
 		_ = c.SetDeadline(time.Now().Add(loginTimeout))
-		return &limitedConn{Conn: c, release: sync.OnceFunc(func() { l.release(host) })}, nil
+		return &limitedConn{Conn: c, release: sync.OnceFunc(func() { l.release(c, host) })}, nil
 	}
 }
 
-func (l *limitListener) acquire(host string) bool {
+func (l *limitListener) acquire(c net.Conn, host string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.totalConns >= l.maxConns || l.connsPerHost[host] >= (l.maxConns+3)/4 {
+	if l.closing || len(l.conns) >= l.maxConns || l.connsPerHost[host] >= (l.maxConns+3)/4 {
 		return false
 	}
-	l.totalConns++
+	l.conns[c] = true
 	l.connsPerHost[host]++
 	return true
 }
 
-func (l *limitListener) release(host string) {
+func (l *limitListener) release(c net.Conn, host string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.totalConns--
+	delete(l.conns, c)
 	if l.connsPerHost[host]--; l.connsPerHost[host] == 0 {
 		delete(l.connsPerHost, host)
 	}
@@ -72,7 +73,17 @@ func (l *limitListener) release(host string) {
 func (l *limitListener) connCount() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.totalConns
+	return len(l.conns)
+}
+
+// closeConns closes all connections, and refuses further ones.
+func (l *limitListener) closeConns() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.closing = true
+	for c := range l.conns {
+		_ = c.Close()
+	}
 }
 
 type limitedConn struct {
