@@ -5,6 +5,7 @@ package deploy
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -104,7 +105,16 @@ func (c *Cluster) FaultGateway(ctx context.Context, kind string, i int, daemon s
 	if err := c.applyProcessFault(kind, GatewayName(i), daemon); err != nil || kind != Start {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	ctx, cancel := context.WithTimeout(ctx, gatewayStartTimeout)
 	defer cancel()
-	return c.awaitAlive(ctx, GatewayName(i))
+	err := c.awaitAlive(ctx, GatewayName(i))
+	if errors.Is(err, context.DeadlineExceeded) { // that error suggests a flag which the callers lack
+		return fmt.Errorf("%s is still starting: %w; see %s",
+			GatewayName(i), ctx.Err(), filepath.Join(c.Path(GatewayName(i)), logFile))
+	}
+	return err
 }
+
+// gatewayStartTimeout is how long a restarted gateway or portal may take to come up. A portal first loads its whole
+// ledger.
+const gatewayStartTimeout = 5 * time.Minute
