@@ -70,10 +70,13 @@ func (x *monitor) recordLatency(c protocols.NodeID, instance int, took time.Dura
 }
 
 func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Duration, now protocols.Time, why string) {
-	// Only requests that were dispatched after a slow window can confirm it. The backlog of one stall would otherwise make
-	// two windows slow. A backup that ordered those requests earlier would also have too few samples for a comparison.
-	dispatchedEarlier := took > now.Sub(l.start)
-	if l.wasSlow && (dispatchedEarlier || x.precedesSuspension(l.start, now, took)) {
+	if l.wasSlow && x.precedesSuspension(l.start, now, took) {
+		return
+	}
+	// Only requests that were dispatched after a slow window can confirm it, or the backlog of one stall would make two
+	// windows slow. Earlier requests still count for Ω.
+	if l.wasSlow && took > now.Sub(l.start) {
+		l.previous[instance] = l.previous[instance].add(latencySum{took, 1})
 		return
 	}
 	l.current[instance] = l.current[instance].add(latencySum{took, 1})
@@ -92,6 +95,11 @@ func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Durati
 	master, backup, ok := meanLatencies(minLatencySamples/2, func(k int) latencySum { return l.current[k] },
 		x.instanceCount)
 	if ok && now.Sub(l.start) < 10*backup {
+		return
+	}
+	// The master may have ordered this window's last requests before the backups. Wait for more samples, because a
+	// window without a comparison would end the suspicion.
+	if !ok && l.wasSlow && l.current[0].count < minLatencySamples {
 		return
 	}
 	slow := ok && master > backup/1000*x.limits.maxLatencyRatioPerMille

@@ -41,13 +41,41 @@ func TestSecondSlowWindowCountsOnlyLaterRequests(t *testing.T) {
 	}
 }
 
+// The master delays nine requests of each window, and orders the tenth before the backup does.
+func TestMasterCannotEndWindowsAheadOfTheBackup(t *testing.T) {
+	l := startLane(t, newMonitor)
+	w := newLatencyWindows(2, l.Now)
+	for range 4 {
+		for range samplesPerWindow - 1 {
+			orderRequests(l, w, 1, 1, time.Second, 3*ms)
+			orderRequests(l, w, 0, 1, 97*ms, 100*ms)
+		}
+		orderRequests(l, w, 0, 1, time.Second, 2*ms)
+		orderRequests(l, w, 1, 1, ms, 3*ms)
+	}
+	require.True(t, l.node.votes.own.voted)
+}
+
+// The master ends a slow window early, and holds the window's other requests for almost Λ.
+func TestBacklogOfASlowWindowCountsForOmega(t *testing.T) {
+	l := startLane(t, newMonitor)
+	w := newLatencyWindows(2, l.Now)
+	const backlog = 4 * samplesPerWindow
+	orderRequests(l, w, 1, samplesPerWindow+backlog, 100*ms, 3*ms)
+	orderRequests(l, w, 0, samplesPerWindow, 0, 10*ms)
+	orderRequests(l, w, 0, backlog, ms, 900*ms)
+	orderRequests(l, w, 1, 1, time.Second, 3*ms)
+	orderRequests(l, w, 0, 1, 0, 3*ms)
+	require.True(t, l.node.votes.own.voted)
+}
+
 func TestLatencyWindowEndsWithoutABackup(t *testing.T) {
 	l := startLane(t, newMonitor)
 	w := newLatencyWindows(2, l.Now)
 	orderRequests(l, w, 1, samplesPerWindow, time.Second, 3*ms)
 	orderRequests(l, w, 0, samplesPerWindow, time.Second, 10*ms)
 	require.True(t, w.wasSlow)
-	orderRequests(l, w, 0, samplesPerWindow, time.Second, 10*ms)
+	orderRequests(l, w, 0, minLatencySamples, time.Second, 10*ms)
 	require.False(t, w.wasSlow)
 	require.False(t, l.node.votes.own.voted)
 }
