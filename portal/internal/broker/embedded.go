@@ -61,7 +61,7 @@ func newEmbedded(c Config, limiter *limitListener, ln net.Listener) (Broker, err
 	if err := b.server.AddHook(&accessHook{access: c.Access, server: b.server, onPublished: b.onPublished, log: c.Logger}, nil); err != nil {
 		return nil, err
 	}
-	return b, b.server.AddListener(closingListener{listeners.NewNet("mqtt", validatingListener{ln}), b})
+	return b, b.server.AddListener(closingListener{listeners.NewNet("mqtt", validatingListener{ln}), limiter})
 }
 
 // closingListener replaces the way in which the MQTT library disconnects its clients at shutdown. The library's own
@@ -69,20 +69,12 @@ func newEmbedded(c Config, limiter *limitListener, ln net.Listener) (Broker, err
 // client that is still logging in, and then waits for that client to leave.
 type closingListener struct {
 	*listeners.Net
-	broker *embeddedBroker
+	limiter *limitListener
 }
 
-// Close implements listeners.Listener.
+// Close implements listeners.Listener. It sends no DISCONNECT, because a client that reads slowly could delay that.
 func (l closingListener) Close(listeners.CloseFn) {
-	l.Net.Close(func(string) {
-		server := l.broker.server
-		for _, c := range server.Clients.GetAll() {
-			if !c.Closed() {
-				_ = server.DisconnectClient(c, packets.ErrServerShuttingDown) // the error only repeats that reason
-			}
-		}
-		l.broker.limiter.closeConns()
-	})
+	l.Net.Close(func(string) { l.limiter.closeConns() })
 }
 
 func (b *embeddedBroker) onPublished(topic string, message []byte) {

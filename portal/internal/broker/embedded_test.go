@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/eclipse/paho.mqtt.golang/packets"
 	"github.com/stretchr/testify/assert"
@@ -59,6 +60,7 @@ func TestCloseDisconnectsAClientBeforeItsLogin(t *testing.T) {
 	require.NoError(t, loginAnonymously(early))
 	testenv.Eventually(t, "both clients are connected", func() bool { return b.Clients() == 2 })
 	wait := closeInBackground(t, b)
+	require.NoError(t, early.SetDeadline(time.Now().Add(testenv.Hang)))
 	_, _ = io.Copy(io.Discard, early) // returns once the broker has disconnected the clients that had logged in
 	_ = loginAnonymously(late)        // may fail, but must not keep the broker open
 	wait()
