@@ -108,7 +108,7 @@ func (c *Cluster) FaultGateway(ctx context.Context, kind string, i int, daemon s
 	ctx, cancel := context.WithTimeout(ctx, gatewayStartTimeout)
 	defer cancel()
 	err := c.awaitAlive(ctx, GatewayName(i))
-	if errors.Is(err, context.DeadlineExceeded) { // that error suggests a flag which the callers lack
+	if errors.Is(err, context.DeadlineExceeded) { // that error suggests --wait, which has no effect here
 		return fmt.Errorf("%s is still starting: %w; see %s",
 			GatewayName(i), ctx.Err(), filepath.Join(c.Path(GatewayName(i)), logFile))
 	}

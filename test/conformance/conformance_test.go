@@ -95,7 +95,7 @@ var scripts = []script{
 	{name: "silent backup", scenarioYAML: "duration: 3s, adversaries: [{nodes: [1], attack: silent}]", byzantine: true},
 	// These two scripts run long enough for a switch to the Backup instance and for one view change per leader, with
 	// doubling timeouts.
-	// This leader also reports false disk losses, which can cost a second view; see decision 11 of package pbft.
+	// Equivocation includes false reports of a disk loss, which can cost another view (decision 11 of package pbft).
 	{name: "equivocating leader", scenarioYAML: "duration: 4s, adversaries: [{nodes: [0], attack: equivocate}]", byzantine: true},
 	{name: "two Byzantine replicas of seven", scenarioYAML: "f: 2, duration: 8s, adversaries: [{nodes: [0, 1], attack: equivocate}]", byzantine: true},
 	{name: "bad MACs", scenarioYAML: "adversaries: [{nodes: [0], attack: bad-macs}]", byzantine: true},
