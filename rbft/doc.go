@@ -94,8 +94,9 @@
 //     omega_ratio, also in the published prototype, compares latencies per client and overall: with closed-loop clients
 //     the master paces all instances, so their throughputs do not differ. A master with twice the backup's latency in
 //     two consecutive windows is replaced. The second window counts only requests that were dispatched after the first
-//     had ended, and grows to at most 20 requests if the backups have too few samples. A new master has at least 8Λ for
-//     the requests that it inherits.
+//     had ended. If the backups have too few samples, it stays open until the master has ordered 20 requests. A master
+//     that is fast in every second window is bounded only by Δ, Ω and Λ. A new master has at least 8Λ for the requests
+//     that it inherits.
 //  19. Instances are not throttled individually. While execution lags, nodes accept no new client requests, so the
 //     backpressure slows all instances equally.
 //
