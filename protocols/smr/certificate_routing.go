@@ -3,6 +3,7 @@
 package smr
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -197,10 +198,33 @@ func (x *notary) onWantVotes(from protocols.NodeID, m *certroute.WantVotes) {
 		x.routing.leases.Grant(from, x.env.Now())
 	}
 	for _, end := range m.Blocks {
-		if vote := x.signedVote(end); vote != nil && !x.budget.Send(from, vote, end, 0) {
+		if answer := x.votesToSend(end); answer != nil && !x.budget.Send(from, answer, end, 0) {
 			return
 		}
 	}
+}
+
+// votesToSend returns the answer to WANT-VOTES for the block that ends at a position, or nil.
+//
+// A Byzantine witness can withhold CONFIRM from some replicas, and its vote from the others. The former then have the
+// certificate but cannot sign or serve the block, and the latter lack the votes. A replica therefore passes on the
+// certificate of a block whose finality is overdue.
+func (x *notary) votesToSend(end uint64) protocols.WireMessage {
+	if vote := x.signedVote(end); vote != nil {
+		return vote
+	}
+	if c := x.certs.certificateAt(end); c != nil && x.finalityOverdue(end) {
+		return certificateMessage(c)
+	}
+	return nil
+}
+
+// finalityOverdue reports whether the request at an index has been tentative for at least distributorWait.
+func (x *notary) finalityOverdue(index uint64) bool {
+	i, found := slices.BinarySearchFunc(x.tentativeRequests, index, func(t tentativeRequest, index uint64) int {
+		return cmp.Compare(t.index, index)
+	})
+	return found && x.env.Now().Sub(x.tentativeRequests[i].executedAt) >= x.distributorWait()
 }
 
 // signedVote returns this replica's CERTIFY for the retained block that ends at a position, or nil. A block from the
@@ -231,11 +255,15 @@ func (x *notary) distribute(c *Certificate) {
 	if !x.routing.enabled || x.distributorOf(c.Applied) != x.env.Self() {
 		return
 	}
+	x.env.Multicast(x.routing.leases.Receivers(x.env.Now(), x.distributorWait()), certificateMessage(c))
+}
+
+func certificateMessage(c *Certificate) *certroute.Certificate {
 	m := &certroute.Certificate{Epoch: c.Epoch, Applied: c.Applied, Block: c.Block, Root: c.Root, State: c.State}
 	for i, signer := range c.Signers {
 		m.Votes = append(m.Votes, certroute.Vote{Signer: signer, Signature: c.Signatures[i]})
 	}
-	x.env.Multicast(x.routing.leases.Receivers(x.env.Now(), x.distributorWait()), m)
+	return m
 }
 
 // onCertificate handles CERTIFICATE. The votes count together, even if a signer has sent this replica another vote.

@@ -183,6 +183,32 @@ func TestWantVotesIsAnsweredWithinABudget(t *testing.T) {
 	require.Equal(t, []protocols.WireMessage{&vote}, restarted.handle(3, want), "a block from the log")
 }
 
+func TestWantVotesGetsTheCertificateOfABlockWhoseFinalityIsOverdue(t *testing.T) {
+	n := newScriptedNotary(t, 1, 0, 1)
+	n.routing.enabled = true
+	n.execute(2)
+	vote := *n.tentativeRequests[len(n.tentativeRequests)-1].blockEndVote
+	certificate := certificateBy(vote, 1, 2)
+	n.onCertificate(1, certificate, true)
+	n.onCertificate(1, certificateBy(Certify{Applied: 3, Block: digest(3)}, 1, 2), true)
+	answers := func() []*certroute.Certificate {
+		n.host.Sends = nil
+		n.deliver(2, &certroute.WantVotes{Blocks: []uint64{1, 2, 3}})
+		return scripted.Sent[*certroute.Certificate](n.host)
+	}
+
+	n.advance(n.distributorWait() - time.Nanosecond)
+	require.Empty(t, answers(), "the replica's own vote may still follow")
+	n.advance(time.Nanosecond)
+	require.Equal(t, []*certroute.Certificate{certificate}, answers())
+	require.Equal(t, protocols.Group{2}, receiversOf[*certroute.Certificate](n.host))
+	require.Empty(t, n.signedPositions(), "a certificate does not make the block final")
+	for range 10 {
+		answers()
+	}
+	require.Empty(t, answers(), "the budget is used up")
+}
+
 func TestEndOfAnEpochExchangesTheMissingVotesWithAllReplicas(t *testing.T) {
 	x := newRoutingReplica(1)
 	x.vote()

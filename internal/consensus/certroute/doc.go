@@ -19,6 +19,9 @@
 //  4. A replica that lacks the certificate 4 R after its own vote asks all replicas for their votes (WANT-VOTES). A
 //     replica that serves readers asks after R. It asks again whenever a reader requests that block, at most once per 4
 //     R.
+//  5. A replica cannot vote for a block that is not final. If it executed the block at least 4 R ago and has the
+//     certificate, it answers WANT-VOTES with that certificate. A Byzantine witness could otherwise give some replicas
+//     only finality and the others only certificates, so that no replica could serve the block.
 //
 // A faulty distributor thus delays its share of the certificates by at most 4.5 R and a round trip, and those blocks
 // cost an all-to-all exchange. It keeps its turns, even if it has crashed. A lease holder collects the votes itself, so
