@@ -239,15 +239,26 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 	x.addPromiseRoutes()
 	x.addTunnelRoutes()
 	completeDocument(x.api.OpenAPI())
-	document, err := json.Marshal(x.api.OpenAPI())
-	if err != nil {
-		return nil, err
-	}
-	x.mux.HandleFunc("GET /openapi.json", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "application/openapi+json")
-		_, _ = w.Write(append(document, '\n'))
-	})
+	x.mux.HandleFunc("GET /openapi.json", documentHandler(x.api.OpenAPI()))
 	return x, nil
+}
+
+// documentHandler serves the OpenAPI document. It is encoded on the first request, because encoding takes as long as
+// setting up all routes.
+func documentHandler(document *huma.OpenAPI) http.HandlerFunc {
+	encode := sync.OnceValues(func() ([]byte, error) {
+		data, err := json.Marshal(document)
+		return append(data, '\n'), err
+	})
+	return func(w http.ResponseWriter, _ *http.Request) {
+		data, err := encode()
+		if err != nil {
+			http.Error(w, "cannot encode the OpenAPI document: "+err.Error(), http.StatusInternalServerError)
+			return
+		}
+		w.Header().Set("Content-Type", "application/openapi+json")
+		_, _ = w.Write(data)
+	}
 }
 
 // plainFormat encodes and decodes bodies with package plain.
