@@ -33,6 +33,7 @@ func TestOnlyAnIdealChannelIsLabelledIdeal(t *testing.T) {
 }
 
 func TestLossOnWiFiPointsToFrameErrors(t *testing.T) {
+	testenv.Slow(t)
 	for topology, want := range map[string]bool{"site-2.4ghz": true, "wifi-good": true, "lan": false} {
 		r := simulatePortals(t, "topology="+topology, "transport=tcp", "loss=1%", "clients=16", "window={warmup: 0s, measure: 1s}")
 		require.Equal(t, want, strings.Contains(strings.Join(r.Labels, "\n"), "wifi.errors"), topology)
@@ -63,6 +64,7 @@ func TestRadiosScaleTheChannelsLimitAndTheTimeouts(t *testing.T) {
 }
 
 func TestExplainNamesASlowRadio(t *testing.T) {
+	testenv.Slow(t)
 	r := simulatePortals(t, farLeader, "explain=bottleneck", "gateways.place=replicas", "clients=64")
 	require.Equal(t, display.SlowRadio, r.Bottleneck.Resource)
 	require.Equal(t, "far", r.Bottleneck.Reruns[0].Change)

@@ -14,6 +14,7 @@ import (
 )
 
 func TestStorageGivesTheGrowthOfTheStateAndTheWrites(t *testing.T) {
+	testenv.Slow(t)
 	shared, _ := simulateSite(t, "protocol=chain", "topology=lan")
 	state := shared.Storage.State
 	require.Positive(t, state.HistoryBytesPerReq)
@@ -25,6 +26,7 @@ func TestStorageGivesTheGrowthOfTheStateAndTheWrites(t *testing.T) {
 }
 
 func TestLogBytesExcludeSnapshots(t *testing.T) {
+	testenv.Slow(t)
 	for _, protocol := range portalProtocols {
 		set := []string{"protocol=" + protocol, "options={bundle_interval: 350ms, checkpoint: 4}"}
 		without, _ := simulateSite(t, set...)

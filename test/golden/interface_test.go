@@ -111,7 +111,7 @@ func TestKeys(t *testing.T) {
 		data, err := os.ReadFile(path)
 		require.NoError(t, err)
 		require.NoError(t, json.Unmarshal(data, &was))
-		require.NoError(t, json.Unmarshal([]byte(runEdgebft(t, ".", "schema", format)), &is))
+		require.NoError(t, json.Unmarshal(queryEdgebft(t, "schema", format), &is))
 		require.NotEmpty(t, was["properties"])
 		require.Empty(t, schemaRegressions(format, was, is, format == "result"))
 	})
@@ -218,11 +218,12 @@ func TestNames(t *testing.T) {
 		what := strings.TrimSuffix(filepath.Base(path), ".json")
 		data, err := os.ReadFile(path)
 		require.NoError(t, err)
-		was, is := read(t, data), read(t, []byte(runEdgebft(t, ".", "list", what, "--json")))
+		was, is := read(t, data), read(t, queryEdgebft(t, "list", what, "--json"))
 		require.NotEmpty(t, was)
 		for name, value := range was {
-			require.Contains(t, is, name)
-			require.Equal(t, value, is[name], "the default of %s", name)
+			current, exists := is[name]
+			require.True(t, exists, "%s is gone", name)
+			require.Equal(t, value, current, "the default of %s", name)
 		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
@@ -30,6 +31,18 @@ func runEdgebft(t *testing.T, dir string, args ...string) string {
 	require.NoError(t, err, "edgebft %v: %s", args, stderr.String())
 	return string(out)
 }
+
+// queryEdgebft is runEdgebft for a command whose output depends only on its arguments. Each command runs only once.
+func queryEdgebft(t *testing.T, args ...string) []byte {
+	key := strings.Join(args, " ")
+	out, ok := queryOutputs.Load(key)
+	if !ok {
+		out, _ = queryOutputs.LoadOrStore(key, runEdgebft(t, ".", args...))
+	}
+	return []byte(out.(string))
+}
+
+var queryOutputs sync.Map
 
 // forEachGoldenFile runs a subtest for every file that matches a pattern in the directory of any release.
 func forEachGoldenFile(t *testing.T, pattern string, test func(t *testing.T, path string)) {

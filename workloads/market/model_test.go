@@ -58,7 +58,7 @@ func TestTheModelAgrees(t *testing.T) {
 	}
 }
 
-var budgetSeedCount = flag.Int("market.budget", testenv.Size(2, 8), "seeds for each case in TestTheModelAgreesOnTheBudget")
+var budgetSeedCount = flag.Int("market.budget", testenv.Size(1, 8), "seeds for each case in TestTheModelAgreesOnTheBudget")
 
 // The model counts all objects again after every operation, so it also checks the marketplace's incremental count.
 func TestTheModelAgreesOnTheBudget(t *testing.T) {

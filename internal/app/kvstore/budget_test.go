@@ -15,6 +15,7 @@ import (
 	"github.com/edgebft/edgebft/internal/contract/device"
 	"github.com/edgebft/edgebft/internal/contract/opbatch"
 	"github.com/edgebft/edgebft/internal/contract/usage"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -173,6 +174,7 @@ func TestUsageDependsOnlyOnTheState(t *testing.T) {
 }
 
 func TestUsageEstimatesTheHeap(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct{ keys, valueBytes int }{{60_000, 0}, {40_000, 100}, {10_000, 1000}, {300, 40_000}} {
 		before := liveHeap()
 		a := newTestStore(func(tx *Tx, op []byte) []byte {

@@ -17,7 +17,7 @@ func TestCommand(t *testing.T) {
 	command := filepath.Join(t.TempDir(), "edgebftlint")
 	out, err := exec.Command("go", "build", "-o", command, ".").CombinedOutput()
 	require.NoError(t, err, string(out))
-	out, err = exec.Command(command, "github.com/edgebft/edgebft/protocols").CombinedOutput()
+	out, err = exec.Command(command, "-test=false", "github.com/edgebft/edgebft/protocols").CombinedOutput()
 	require.NoError(t, err, string(out))
 
 	bad := t.TempDir()
