@@ -35,7 +35,7 @@ const Since = 4
 // MaxWantedBlocks is the maximum length of WantVotes.Blocks.
 const MaxWantedBlocks = 256
 
-// WantVotes (WANT-VOTES) asks a replica for its CERTIFY messages.
+// WantVotes (WANT-VOTES) asks a replica for its CERTIFY messages, or for a CERTIFICATE if it cannot vote yet.
 type WantVotes struct {
 	// Lease asks for all votes that the replica signs within LeaseDuration.
 	Lease bool
@@ -43,8 +43,8 @@ type WantVotes struct {
 	Blocks []uint64 `msg:",limit=256"`
 }
 
-// Certificate (CERTIFICATE) carries the matching CERTIFY messages that a distributor has collected. The other fields
-// are their common content.
+// Certificate (CERTIFICATE) carries f+1 matching CERTIFY messages, from a distributor or in answer to WANT-VOTES. The
+// other fields are their common content.
 type Certificate struct {
 	Epoch, Applied     uint64
 	Block, Root, State protocols.Digest
