@@ -66,6 +66,7 @@ func numberedNames(prefix string, n int) (names []string) {
 type cluster struct {
 	t              testing.TB
 	dir            string // the working directory of all commands
+	protocol       string // set by newCluster
 	replicas       []string
 	relays, leaves []string
 	// processes holds the processes that the test started, by name. A process that runs several leaf followers has the
@@ -78,7 +79,10 @@ type cluster struct {
 // newCluster creates a cluster whose load is 20 transactions per second. It starts nothing.
 func newCluster(t testing.TB, defaultProtocol string, flags ...string) *cluster {
 	load := []string{"--workload", "market", "--rate", "20/s", "--set", "workload.timeout=2m"}
-	return initCluster(t, slices.Concat(load, flags, []string{"--protocol", cmp.Or(*protocol, defaultProtocol)})...)
+	name := cmp.Or(*protocol, defaultProtocol)
+	c := initCluster(t, slices.Concat(load, flags, []string{"--protocol", name})...)
+	c.protocol = name
+	return c
 }
 
 func initCluster(t testing.TB, flags ...string) *cluster {

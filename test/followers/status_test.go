@@ -94,14 +94,26 @@ func (c *cluster) get(name, path string) []byte {
 	return body
 }
 
-// height returns the largest number of operations that a replica has executed.
-func (c *cluster) height() (height uint64) {
+// heights returns the number of operations that each replica has executed.
+func (c *cluster) heights() (heights []uint64) {
 	for _, name := range c.replicas {
 		var s struct{ Height uint64 }
 		require.NoError(c.t, json.Unmarshal(c.get(name, "/status"), &s))
-		height = max(height, s.Height)
+		heights = append(heights, s.Height)
 	}
-	return height
+	return heights
+}
+
+// height returns the largest number of operations that a replica has executed.
+func (c *cluster) height() uint64 { return slices.Max(c.heights()) }
+
+// settledHeight returns the height that the followers must reach while the load is paused. In Quorum, a client that is
+// paused during a broadcast leaves its request at only some replicas. That request need never become final.
+func (c *cluster) settledHeight() uint64 {
+	if c.protocol == "quorum" {
+		return slices.Min(c.heights())
+	}
+	return c.height()
 }
 
 func (c *cluster) relayReport(replica string) (r relay.Report) {
@@ -128,14 +140,14 @@ func (c *cluster) awaitHeight(height uint64) {
 // awaitEqualRoots waits until all followers have the replicas' height, and compares their roots.
 func (c *cluster) awaitEqualRoots() {
 	c.t.Helper()
-	c.awaitHeight(c.height())
+	c.awaitHeight(c.settledHeight())
 	var all []follow.Status
 	c.await("all followers have the replicas' height", func() bool {
 		all = nil
 		for _, name := range c.followers() {
 			all = append(all, c.status(name))
 		}
-		height := c.height()
+		height := c.settledHeight()
 		return !slices.ContainsFunc(all, func(s follow.Status) bool { return s.Applied != height })
 	})
 	require.NotEmpty(c.t, all[0].Root)
