@@ -128,6 +128,9 @@ func (c *cluster) startFollower(id protocols.NodeID, change ...func(*Config)) *e
 	node := func(protocols.NodeID) protocols.Client { return e.mailbox }
 	require.NoError(c.t, e.AddClients(ClientsSpec{First: e.self.First, Count: e.self.Count, New: node}))
 	require.NoError(c.t, e.Host.Start())
+	if floor := e.incarnationFloor; floor != nil && c.hosts[0] == nil {
+		floor.known.Set() // no replica runs, so a relay would wait until floorTimeout
+	}
 	c.t.Cleanup(func() { c.stop(e.Host) })
 	return e
 }

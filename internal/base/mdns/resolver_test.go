@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/dns/dnsmessage"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 var (
@@ -94,6 +96,7 @@ func TestQueryRepeatsAndFiltersAddresses(t *testing.T) {
 }
 
 func TestResponsesFromOtherLinksAreIgnored(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	responder := netip.MustParseAddrPort(serve(t, 0, multicastAnswer))
 	socket, err := net.ListenUDP("udp4", &net.UDPAddr{IP: loopback})

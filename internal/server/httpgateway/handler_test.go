@@ -122,6 +122,7 @@ func TestRemoteAccessNeedsTLSAndToken(t *testing.T) {
 		for header, want := range map[string]int{"": 401, "Bearer x": 401, "Basic " + secret: 401, "Bearer " + secret: 405} {
 			r, _ := http.NewRequest(http.MethodGet, url+invokePath, nil)
 			r.Header.Set("Authorization", header)
+			r.Close = true // a spare connection of the client's pool would delay the shutdown
 			res, err := donor.Client().Do(r)
 			require.NoError(t, err)
 			require.NoError(t, res.Body.Close())

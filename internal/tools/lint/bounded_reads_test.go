@@ -3,6 +3,7 @@
 package lint
 
 import (
+	"bytes"
 	"io/fs"
 	"os"
 	"regexp"
@@ -16,6 +17,16 @@ import (
 // in the call itself, from a literal or with a function such as filepath.Join.
 var unboundedReadPattern = regexp.MustCompile(`\bos\.ReadFile\((string\(|[^"()]*\))|\bio\.ReadAll\([^()]*\)|` +
 	`\btls\.LoadX509KeyPair\(|\.ServeTLS\([^,]*,[^,"]*,[^,"]*\)`)
+
+// findUnboundedRead returns the first match of unboundedReadPattern, or nil.
+func findUnboundedRead(source []byte) []byte {
+	for _, name := range []string{"ReadFile(", "ReadAll(", "LoadX509KeyPair(", "ServeTLS("} {
+		if bytes.Contains(source, []byte(name)) { // avoids the slow regular expression for most files
+			return unboundedReadPattern.Find(source)
+		}
+	}
+	return nil
+}
 
 // ownFileReaders lists the path prefixes of the sources whose unbounded reads take only kernel files, files that the
 // program has written under names of its own, or streams that are already limited.
@@ -41,7 +52,7 @@ func TestFilesThatUsersNameAreReadWithABound(t *testing.T) {
 			return err
 		}
 		source, err := fs.ReadFile(root, path)
-		call := unboundedReadPattern.Find(source)
+		call := findUnboundedRead(source)
 		if call == nil {
 			return err
 		}

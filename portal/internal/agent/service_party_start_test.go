@@ -12,9 +12,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 func TestPartyStartsDespiteARateLimitOnTheDescription(t *testing.T) {
+	testenv.Slow(t)
 	s := newDeviceFixture(t, 5)
 	require.NoError(t, s.syncDevice(1, Device{}))
 	target, err := url.Parse(s.url)

@@ -92,6 +92,7 @@ func TestTunnelDeliversEverythingBeforeItCloses(t *testing.T) {
 }
 
 func TestDeviceThatStopsReadingCannotKeepAPayersTunnel(t *testing.T) {
+	testenv.Slow(t)
 	var r Relay
 	ctx, seed, online := t.Context(), [32]byte{2}, make(chan struct{})
 	server := serveRelay(t, &r, seed)
