@@ -11,9 +11,6 @@ import (
 	"github.com/edgebft/edgebft/internal/base/disk"
 )
 
-// MaxCommitWait is how long a request may wait for its result before its front end counts as unable to commit.
-const MaxCommitWait = 10 * time.Second
-
 // identityHeader lets a poll detect that another process has taken a front end's address.
 const identityHeader = "Edgebft-Identity"
 

@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/internal/base/httpclient"
 	"github.com/edgebft/edgebft/internal/base/httpserver"
 	"github.com/edgebft/edgebft/internal/base/warn"
+	"github.com/edgebft/edgebft/internal/contract/batcher"
 )
 
 // State summarises a poll.
@@ -113,7 +114,7 @@ func (r *Report) read(ctx context.Context, transport http.RoundTripper) error {
 		value, _ := strconv.ParseFloat(text, 64)
 		switch name {
 		case r.Kind.metricName(commitWaitMetric):
-			r.CannotCommit = value > MaxCommitWait.Seconds()
+			r.CannotCommit = value > batcher.MaxCommitWait.Seconds()
 		case r.Kind.metricName(writableMetric):
 			r.CannotWrite = value == 0
 		}

@@ -26,6 +26,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
+// MaxCommitWait is how long a request may wait for its result before its portal or gateway counts as unable to
+// commit.
+const MaxCommitWait = 10 * time.Second
+
 // Limits of the queue.
 const (
 	MaxQueued      = 4096

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/edgebft/edgebft/internal/cluster/frontend"
+	"github.com/edgebft/edgebft/internal/contract/batcher"
 )
 
 // serveMetrics answers /metrics. Unlike /readyz it orders no request, so that scrapes cause no writes on the replicas.
@@ -16,7 +17,7 @@ func (h *handler) serveMetrics(w http.ResponseWriter) {
 	}
 	if l := h.link; l.isOpen() {
 		health.CommitWait = l.pipeline.longestWait()
-		health.Ready = l.conn.Ready() && health.CommitWait <= frontend.MaxCommitWait
+		health.Ready = l.conn.Ready() && health.CommitWait <= batcher.MaxCommitWait
 	}
 	if h.access.tls != nil {
 		if end := h.access.tls.Certificates[0].Leaf.NotAfter; health.TLSExpiry.IsZero() || end.Before(health.TLSExpiry) {

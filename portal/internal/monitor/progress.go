@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/cluster/frontend"
+	"github.com/edgebft/edgebft/internal/contract/batcher"
 	"github.com/edgebft/edgebft/internal/contract/clockview"
 )
 
@@ -24,10 +24,10 @@ type Progress struct {
 func (p Progress) Check() error {
 	wait := p.CommitWait.Truncate(time.Second)
 	switch {
-	case p.CommitWait > frontend.MaxCommitWait && p.SinceBlock < p.CommitWait/2:
+	case p.CommitWait > batcher.MaxCommitWait && p.SinceBlock < p.CommitWait/2:
 		return fmt.Errorf("this portal has waited %v for a commit, while the validators commit other requests; "+
 			"use another portal, and read this portal's log", wait)
-	case p.CommitWait > frontend.MaxCommitWait:
+	case p.CommitWait > batcher.MaxCommitWait:
 		return fmt.Errorf("this portal has waited %v for a commit; read its log, and check edgebft cluster status", wait)
 	case p.TickDelay >= clockview.MaxDelay:
 		return fmt.Errorf("ledger time has stood still for %v; edgebft cluster status names the cause",
