@@ -6,10 +6,12 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/base/netaddr"
 	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/contract/clockview"
 )
 
 func init() { cluster.ServePortal = serveScenario }
@@ -35,8 +37,27 @@ func (p *process) listen(ctx context.Context, api http.Handler) (net.Listener, e
 	if p.scenario.Listen == nil {
 		return netaddr.Listen(ctx, net.ListenConfig{KeepAliveConfig: apiKeepAlive}, p.Listen, p.Logger)
 	}
+	if script := p.clusterLink.ScriptTime(); script != nil {
+		api = acceptScriptTime(script, api) // only the metrics address serves this handler
+	}
 	return p.scenario.Listen(p.clusterLink.Host(), api, func(query []byte) []byte {
 		answer, _ := p.ledger.Prove(query)
 		return answer
 	})
+}
+
+// acceptScriptTime adds the route on which a load generator posts the virtual time of a steady start. Only temporary
+// clusters have a steady start, and their clocks already trust the collectors.
+func acceptScriptTime(script *clockview.ScriptTime, api http.Handler) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/", api)
+	mux.HandleFunc("POST "+clockview.ScriptTimePath+"{ms}", func(w http.ResponseWriter, r *http.Request) {
+		ms, err := strconv.ParseUint(r.PathValue("ms"), 10, 64)
+		if err != nil {
+			http.Error(w, "the path does not end with a number of milliseconds", http.StatusBadRequest)
+			return
+		}
+		script.Raise(ms)
+	})
+	return mux
 }

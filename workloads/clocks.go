@@ -28,8 +28,12 @@ func (w *Workload) setUpClocks(env *Env, origin protocols.Time, tick time.Durati
 	if env.Minimum && rules >= 2 {
 		cfg.MaxSpread = time.Second
 	}
+	var source func() uint64
+	if w.ScriptTime != nil {
+		source = w.ScriptTime.Now
+	}
 	if !env.CopyGenesis { // real clocks run in other processes, so the collector must forward the virtual time to them
-		cfg.Source = w.timeSource
+		cfg.Source = source
 	}
 	if err := cfg.Check(); err != nil {
 		return nil, err
@@ -42,7 +46,7 @@ func (w *Workload) setUpClocks(env *Env, origin protocols.Time, tick time.Durati
 		return agents.NewCollector(own, inner)
 	}
 	return func(i int, seed [32]byte) Agent {
-		cfg := agents.ClockConfig{Seed: seed, Scheme: env.Scheme, Ledger: ledger, Origin: origin, Collectors: env.Collector, Source: w.timeSource}
+		cfg := agents.ClockConfig{Seed: seed, Scheme: env.Scheme, Ledger: ledger, Origin: origin, Collectors: env.Collector, Source: source}
 		cfg.View = new(clockview.View)
 		return Agent{
 			ID: protocols.FirstAgent + protocols.NodeID(i), Beside: protocols.NodeID(i), View: cfg.View,

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/contract/clockview"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/arrival"
 	"github.com/edgebft/edgebft/workloads/gateway"
@@ -419,7 +420,8 @@ func (w *Workload) setUpMarketplace(s *Spec, env *Env, o protocols.Options) erro
 		return worlds[process].Questions()
 	}
 	if cfg.Horizon > 0 {
-		w.timeSource, w.Due, w.Questions = worlds[0].SteadyTime, nil, nil
+		w.ScriptTime = &clockview.ScriptTime{Local: worlds[0].SteadyTime}
+		w.Due, w.Questions = nil, nil
 	}
 	if w.Clock, err = w.setUpClocks(env, cfg.Origin, cfg.Tick, worlds[0].ReplicaKeys(), collectorRules(w.Genesis)); err != nil {
 		return err

@@ -170,8 +170,9 @@ type Workload struct {
 	// Gateways configures the gateways and the devices that run the loads (gateway.NewDevice). It is nil if the loads
 	// run directly on protocol clients.
 	Gateways *gateway.Config
-
-	timeSource func() uint64 // passed to the clocks as agents.ClockConfig.Source
+	// ScriptTime is the virtual time that the clocks report with a steady start, and otherwise nil. Only this module's
+	// hosts use it.
+	ScriptTime *clockview.ScriptTime
 }
 
 // application returns Spec.Own if it is set, and otherwise the application named by Spec.App.

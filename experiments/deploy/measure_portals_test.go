@@ -47,7 +47,14 @@ func TestRunWithPortals(t *testing.T) {
 			require.GreaterOrEqual(t, r.Counters["gateway_requests"], r.Counters["gateway_transactions"])
 		}},
 		{"restart", "protocol=rbft;gateways.batch=1;faults=[{kind: crash, nodes: [g0], at: 200ms, for: 300ms}]", true, nil},
-		{"steady start", "protocol=xpaxos;workload.app=market;workload.options.start=steady", true, nil},
+		{
+			"steady start", "protocol=xpaxos;workload.app=market;workload.options.start=steady;" +
+				"workload.kind=open;workload.rate=1000/s;workload.options.horizon=2048;window.measure=4s", false,
+			func(t *testing.T, r *result.Result) {
+				require.Greater(t, r.Counters["gateway_transactions"], uint64(3000),
+					"a shorter load would also succeed if ledger time stood still")
+			},
+		},
 		{
 			"stories", "protocol=chain;workload.app=registrations;workload.options.stories=true", true,
 			func(t *testing.T, r *result.Result) {

@@ -129,6 +129,8 @@ func (d *loadRun) runMeasurementWindow(ctx context.Context) (*observations, erro
 	if d.usesPortals() {
 		d.gateways.resetCounts(ctx)
 	}
+	stopForwarding := d.forwardScriptTime(ctx)
+	defer stopForwarding()
 	d.loadStart = time.Now()
 	for _, h := range d.hosts {
 		h.StartLoads(func(at protocols.Time) { h.loadStart = at })

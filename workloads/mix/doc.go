@@ -51,7 +51,7 @@
 // the replicas' clocks report that time. Windows are therefore counted in transactions, and the mix depends on neither
 // rate nor latency. The genesis state already contains the effects of the script's first part, so the load begins with
 // sessions at every stage. All clients share one script, so they must run in one process. The clock collector, which is
-// the client that submits ticks, must also run in that process.
+// the client that submits ticks, must run in that process or receive [World.SteadyTime] from it.
 //
 // # Stories
 //

@@ -2,6 +2,7 @@
 
 // Package clockview shares a ledger's last tick (the transaction that last advanced ledger time) with three kinds of
 // reader: monitoring, the clock agents, and the collectors of clock readings. The last two are in package agents.
+// [ScriptTime] gives the agents the virtual time of a generated workload.
 package clockview
 
 import (

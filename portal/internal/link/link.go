@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/cluster/clusterclient"
+	"github.com/edgebft/edgebft/internal/contract/clockview"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/server/followhost"
 	"github.com/edgebft/edgebft/nettcp"
@@ -205,6 +206,9 @@ func (l *Link) Stop(ctx context.Context) error {
 
 // Host returns the host of the portal's clients.
 func (l *Link) Host() *nettcp.Host { return l.host }
+
+// ScriptTime returns the virtual time that the collector follows, or nil unless the workload has a steady start.
+func (l *Link) ScriptTime() *clockview.ScriptTime { return l.system.Load.ScriptTime }
 
 // Up implements order.Cluster.
 func (l *Link) Up() int {
