@@ -48,7 +48,7 @@ func TestRunWithPortals(t *testing.T) {
 		}},
 		{"restart", "protocol=rbft;gateways.batch=1;faults=[{kind: crash, nodes: [g0], at: 200ms, for: 300ms}]", true, nil},
 		{
-			"steady start", "protocol=xpaxos;workload.app=market;workload.options.start=steady;" +
+			"steady start", "protocol=xpaxos;workload.app=market;workload.options.start=steady;clients=64;" +
 				"workload.kind=open;workload.rate=1000/s;workload.options.horizon=2048;window.measure=4s", false,
 			func(t *testing.T, r *result.Result) {
 				require.Greater(t, r.Counters["gateway_transactions"], uint64(3000),

@@ -14,15 +14,14 @@ import (
 	"github.com/edgebft/edgebft/internal/contract/clockview"
 )
 
-// scriptTimesPerTick is how often per tick period the portals receive the script time. The lag of ledger time thus grows
-// by a small part of a period, which the workload's horizon absorbs.
+// scriptTimesPerTick is how often per tick period the portals receive the script time. Ledger time thus lags by up to a
+// quarter of a period more than in the simulator.
 const scriptTimesPerTick = 4
 
 // forwardScriptTime sends the virtual time of a steady start to the portals, until the returned function is called.
 // Their collectors could otherwise not advance ledger time, and the ledger would reject each session's later steps.
 func (d *loadRun) forwardScriptTime(ctx context.Context) (stop func()) {
-	script := d.system.Load.ScriptTime
-	if script == nil || !d.usesPortals() {
+	if d.system.Load.ScriptTime == nil || !d.usesPortals() {
 		return func() {}
 	}
 	period := d.scenario.Workload.Options.Resolved.Duration("tick") / scriptTimesPerTick
@@ -30,7 +29,7 @@ func (d *loadRun) forwardScriptTime(ctx context.Context) (stop func()) {
 	var senders sync.WaitGroup
 	for _, portal := range d.gateways { // one sender each, because a paused portal must not delay the others
 		url := netaddr.URL("http", portal.node.Metrics) + clockview.ScriptTimePath
-		senders.Go(func() { postScriptTimes(ctx, url, script, period) })
+		senders.Go(func() { d.postScriptTimes(ctx, url, period) })
 	}
 	return func() {
 		cancel()
@@ -38,9 +37,8 @@ func (d *loadRun) forwardScriptTime(ctx context.Context) (stop func()) {
 	}
 }
 
-// postScriptTimes posts the script time once per period until ctx is done. It ignores failures, because the scenario's
-// faults may stop the portal, and the next time replaces a lost one.
-func postScriptTimes(ctx context.Context, url string, script *clockview.ScriptTime, period time.Duration) {
+// postScriptTimes posts the script time once per period, until ctx is done or the portal refuses it.
+func (d *loadRun) postScriptTimes(ctx context.Context, url string, period time.Duration) {
 	ticker := time.NewTicker(period)
 	defer ticker.Stop()
 	for {
@@ -49,12 +47,28 @@ func postScriptTimes(ctx context.Context, url string, script *clockview.ScriptTi
 			return
 		case <-ticker.C:
 		}
-		req, err := http.NewRequestWithContext(ctx, http.MethodPost, fmt.Sprint(url, script.Now()), nil)
-		if err != nil {
+		// Ignore errors: the scenario's faults may stop the portal, and the next time replaces a lost one.
+		status, _ := post(ctx, fmt.Sprint(url, d.system.Load.ScriptTime.Now()))
+		if status == http.StatusNotFound || status == http.StatusMethodNotAllowed {
+			if logger := d.options.Logger; logger != nil {
+				logger.Warn("this portal is too old to advance ledger time in a steady start; upgrade it", "url", url)
+			}
 			return
 		}
-		if res, err := httpclient.Do(directClient, req); err == nil {
-			_ = res.Body.Close()
-		}
 	}
+}
+
+// post sends a request without a body, and returns the status code of the response.
+func post(ctx context.Context, url string) (status int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, nil)
+	if err != nil {
+		return 0, err
+	}
+	res, err := httpclient.Do(directClient, req)
+	if err != nil {
+		return 0, err
+	}
+	return res.StatusCode, res.Body.Close()
 }
