@@ -29,8 +29,8 @@ func (w *Workload) setUpClocks(env *Env, origin protocols.Time, tick time.Durati
 		cfg.MaxSpread = time.Second
 	}
 	var source func() uint64
-	if w.ScriptTime != nil {
-		source = w.ScriptTime.Now
+	if w.scriptTime != nil {
+		source = w.scriptTime.Now
 	}
 	if !env.CopyGenesis { // real clocks run in other processes, so the collector must forward the virtual time to them
 		cfg.Source = source
@@ -47,7 +47,7 @@ func (w *Workload) setUpClocks(env *Env, origin protocols.Time, tick time.Durati
 	}
 	return func(i int, seed [32]byte) Agent {
 		cfg := agents.ClockConfig{Seed: seed, Scheme: env.Scheme, Ledger: ledger, Origin: origin, Collectors: env.Collector, Source: source}
-		cfg.View = new(clockview.View)
+		cfg.View = &clockview.View{Script: w.scriptTime}
 		return Agent{
 			ID: protocols.FirstAgent + protocols.NodeID(i), Beside: protocols.NodeID(i), View: cfg.View,
 			New: func() protocols.Node { return agents.NewClock(cfg) },

@@ -420,7 +420,7 @@ func (w *Workload) setUpMarketplace(s *Spec, env *Env, o protocols.Options) erro
 		return worlds[process].Questions()
 	}
 	if cfg.Horizon > 0 {
-		w.ScriptTime = &clockview.ScriptTime{Local: worlds[0].SteadyTime}
+		w.scriptTime = &clockview.ScriptTime{Local: worlds[0].SteadyTime}
 		w.Due, w.Questions = nil, nil
 	}
 	if w.Clock, err = w.setUpClocks(env, cfg.Origin, cfg.Tick, worlds[0].ReplicaKeys(), collectorRules(w.Genesis)); err != nil {

@@ -170,9 +170,8 @@ type Workload struct {
 	// Gateways configures the gateways and the devices that run the loads (gateway.NewDevice). It is nil if the loads
 	// run directly on protocol clients.
 	Gateways *gateway.Config
-	// ScriptTime is the virtual time that the clocks report with a steady start, and otherwise nil. Only this module's
-	// hosts use it.
-	ScriptTime *clockview.ScriptTime
+
+	scriptTime *clockview.ScriptTime // nil without a steady start
 }
 
 // application returns Spec.Own if it is set, and otherwise the application named by Spec.App.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/base/httpclient"
 	"github.com/edgebft/edgebft/internal/base/netaddr"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/contract/clockview"
 )
 
@@ -21,7 +22,8 @@ const scriptTimesPerTick = 4
 // forwardScriptTime sends the virtual time of a steady start to the portals, until the returned function is called.
 // Their collectors could otherwise not advance ledger time, and the ledger would reject each session's later steps.
 func (d *loadRun) forwardScriptTime(ctx context.Context) (stop func()) {
-	if d.system.Load.ScriptTime == nil || !d.usesPortals() {
+	script := cluster.ScriptTime(d.system)
+	if script == nil || !d.usesPortals() {
 		return func() {}
 	}
 	period := d.scenario.Workload.Options.Resolved.Duration("tick") / scriptTimesPerTick
@@ -29,7 +31,7 @@ func (d *loadRun) forwardScriptTime(ctx context.Context) (stop func()) {
 	var senders sync.WaitGroup
 	for _, portal := range d.gateways { // one sender each, because a paused portal must not delay the others
 		url := netaddr.URL("http", portal.node.Metrics) + clockview.ScriptTimePath
-		senders.Go(func() { d.postScriptTimes(ctx, url, period) })
+		senders.Go(func() { d.postScriptTimes(ctx, url, script, period) })
 	}
 	return func() {
 		cancel()
@@ -38,7 +40,7 @@ func (d *loadRun) forwardScriptTime(ctx context.Context) (stop func()) {
 }
 
 // postScriptTimes posts the script time once per period, until ctx is done or the portal refuses it.
-func (d *loadRun) postScriptTimes(ctx context.Context, url string, period time.Duration) {
+func (d *loadRun) postScriptTimes(ctx context.Context, url string, script *clockview.ScriptTime, period time.Duration) {
 	ticker := time.NewTicker(period)
 	defer ticker.Stop()
 	for {
@@ -48,7 +50,7 @@ func (d *loadRun) postScriptTimes(ctx context.Context, url string, period time.D
 		case <-ticker.C:
 		}
 		// Ignore errors: the scenario's faults may stop the portal, and the next time replaces a lost one.
-		status, _ := post(ctx, fmt.Sprint(url, d.system.Load.ScriptTime.Now()))
+		status, _ := post(ctx, fmt.Sprint(url, script.Now()))
 		if status == http.StatusNotFound || status == http.StatusMethodNotAllowed {
 			if logger := d.options.Logger; logger != nil {
 				logger.Warn("this portal is too old to advance ledger time in a steady start; upgrade it", "url", url)

@@ -14,9 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/contract/clockview"
-	"github.com/edgebft/edgebft/workloads"
 )
 
 func TestScriptTimeIsPostedUntilThePortalRefusesIt(t *testing.T) {
@@ -29,11 +27,8 @@ func TestScriptTimeIsPostedUntilThePortalRefusesIt(t *testing.T) {
 	defer portal.Close()
 	var log strings.Builder
 	script := &clockview.ScriptTime{Local: func() uint64 { return 7 }}
-	d := &loadRun{
-		system:  &node.System{Load: &workloads.Workload{ScriptTime: script}},
-		options: LoadOptions{Logger: slog.New(slog.NewTextHandler(&log, nil))},
-	}
-	d.postScriptTimes(t.Context(), portal.URL+clockview.ScriptTimePath, time.Millisecond)
+	d := &loadRun{options: LoadOptions{Logger: slog.New(slog.NewTextHandler(&log, nil))}}
+	d.postScriptTimes(t.Context(), portal.URL+clockview.ScriptTimePath, script, time.Millisecond)
 	require.EqualValues(t, len(statuses), posts.Load())
 	require.Contains(t, log.String(), "too old")
 }

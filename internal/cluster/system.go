@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/contract/clockview"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -136,6 +137,16 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 		Cofactored: c.WorkloadSignatures == string(auth.Batch), Rules: uint8(c.WorkloadRules),
 	})
 	return x, err
+}
+
+// ScriptTime returns the virtual time that all clocks of x report, or nil unless the workload has a steady start.
+func ScriptTime(x *System) *clockview.ScriptTime {
+	for _, agent := range x.Load.Agents {
+		if agent.View != nil {
+			return agent.View.Script
+		}
+	}
+	return nil
 }
 
 // ShareApplication copies the application constructors and the genesis from another system of the same cluster into x.

@@ -29,6 +29,8 @@ type View struct {
 	// Monotonic is the host's monotonic clock. Set it before the first Store. Status requires it, because the wall clock
 	// may itself be the reason why ledger time has stopped.
 	Monotonic func() protocols.Time
+	// Script is the virtual time that the clock reports in a steady start. It is nil if the clock reports wall time.
+	Script *ScriptTime
 
 	position    atomic.Pointer[Position]
 	progress    atomic.Pointer[progress]

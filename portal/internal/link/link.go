@@ -208,7 +208,7 @@ func (l *Link) Stop(ctx context.Context) error {
 func (l *Link) Host() *nettcp.Host { return l.host }
 
 // ScriptTime returns the virtual time that the collector follows, or nil unless the workload has a steady start.
-func (l *Link) ScriptTime() *clockview.ScriptTime { return l.system.Load.ScriptTime }
+func (l *Link) ScriptTime() *clockview.ScriptTime { return cluster.ScriptTime(l.system) }
 
 // Up implements order.Cluster.
 func (l *Link) Up() int {
