@@ -104,6 +104,18 @@ func TestNewRejectsInvalidSpecs(t *testing.T) {
 	}
 }
 
+// A portal accepts the script time without authentication whenever the clocks follow one.
+func TestClocksFollowAScriptOnlyInASteadyStart(t *testing.T) {
+	for _, options := range []map[string]int64{nil, {"start": steadyStartMode}} {
+		w, err := New(Spec{App: "market", Kind: Closed, Keys: 10, Options: options}, env())
+		require.NoError(t, err)
+		require.NotEmpty(t, w.Agents)
+		for _, agent := range w.Agents {
+			require.Equal(t, options != nil, agent.View.Script != nil, "options %v", options)
+		}
+	}
+}
+
 // Marketplace parameters can be set by name as options.
 func TestParametersAreOptions(t *testing.T) {
 	for option, p := range map[string]market.Param{"param.slash_bps": market.SlashBps, "param.cascade": market.Cascade, "param.market_fee_bps": market.MarketFeeBps} {
