@@ -50,7 +50,7 @@ func (d *loadRun) postScriptTimes(ctx context.Context, url string, script *clock
 		case <-ticker.C:
 		}
 		// Ignore errors: the scenario's faults may stop the portal, and the next time replaces a lost one.
-		status, _ := post(ctx, fmt.Sprint(url, script.Now()))
+		status, _ := post(ctx, directClient, fmt.Sprint(url, script.Now()))
 		if status == http.StatusNotFound || status == http.StatusMethodNotAllowed {
 			if logger := d.options.Logger; logger != nil {
 				logger.Warn("this portal is too old to advance ledger time in a steady start; upgrade it", "url", url)
@@ -61,14 +61,14 @@ func (d *loadRun) postScriptTimes(ctx context.Context, url string, script *clock
 }
 
 // post sends a request without a body, and returns the status code of the response.
-func post(ctx context.Context, url string) (status int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+func post(ctx context.Context, client *http.Client, url string) (status int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, remotePollTimeout) // the request may queue behind the load's traffic
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, nil)
 	if err != nil {
 		return 0, err
 	}
-	res, err := httpclient.Do(directClient, req)
+	res, err := httpclient.Do(client, req)
 	if err != nil {
 		return 0, err
 	}

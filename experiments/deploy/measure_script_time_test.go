@@ -3,12 +3,14 @@
 package deploy
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -31,4 +33,27 @@ func TestScriptTimeIsPostedUntilThePortalRefusesIt(t *testing.T) {
 	d.postScriptTimes(t.Context(), portal.URL+clockview.ScriptTimePath, script, time.Millisecond)
 	require.EqualValues(t, len(statuses), posts.Load())
 	require.Contains(t, log.String(), "too old")
+}
+
+// slowLink answers each request with status 200 after its delay.
+type slowLink struct{ delay time.Duration }
+
+func (l slowLink) RoundTrip(req *http.Request) (*http.Response, error) {
+	select {
+	case <-req.Context().Done():
+		return nil, req.Context().Err()
+	case <-time.After(l.delay):
+		return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
+	}
+}
+
+func TestPostOutlastsACongestedLinkButNotAPausedPortal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const url = "http://portal.test/"
+		status, err := post(t.Context(), &http.Client{Transport: slowLink{2 * time.Second}}, url)
+		require.NoError(t, err)
+		require.Equal(t, http.StatusOK, status)
+		_, err = post(t.Context(), &http.Client{Transport: slowLink{time.Minute}}, url)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+	})
 }
