@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/edgebft/edgebft/experiments/internal/faultmodel"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/consensus/padding"
@@ -57,22 +58,13 @@ func FoundedScenario(catalog *scenario.Catalog, f *founding.File, set []string) 
 		} else if err != nil {
 			return nil, err
 		}
-		if toleratesOnlyCrashes(catalog, s) {
+		if faultmodel.Of(catalog.Registry, s.Entry(), s.Compose) == protocols.Crash {
 			return nil, fmt.Errorf("the replicas of %s trust each other, so a single validator could steal all funds; use pbft or rbft", s.Protocol)
 		} else if !s.Certifies() {
 			break // the protocol lacks the options in portalBlockSettings
 		}
 	}
 	return s, nil
-}
-
-// toleratesOnlyCrashes reports whether the protocol, or a protocol inside a Backup instance, tolerates only crash faults.
-func toleratesOnlyCrashes(catalog *scenario.Catalog, s *scenario.Scenario) bool {
-	trusts := func(e *protocols.Entry) bool { return e.FaultModel == protocols.Crash }
-	return trusts(s.Entry()) || slices.ContainsFunc(s.Compose, func(i scenario.Instance) bool {
-		over, err := catalog.Registry.Lookup(i.Over)
-		return err == nil && trusts(over)
-	})
 }
 
 // checkGenesis returns an error if the options are incompatible with the genesis file.

@@ -47,6 +47,15 @@ func TestFoundedClusterNeedsTheReplicasOfItsProtocol(t *testing.T) {
 	require.ErrorContains(t, x.Room(5), "6 are needed")
 }
 
+func TestFoundedScenarioRejectsBackupOverCrashProtocol(t *testing.T) {
+	f, _, err := founders.Trial(4)
+	require.NoError(t, err)
+	_, err = FoundedScenario(run.Catalog(), f, []string{"compose=[chain, {backup: {over: etcd-raft}}]"})
+	require.ErrorContains(t, err, "a single validator could steal all funds")
+	_, err = FoundedScenario(run.Catalog(), f, []string{"compose=[chain, {backup: {over: pbft}}]"})
+	require.NoError(t, err)
+}
+
 func newGenesisClusterOf(t testing.TB, validators int, set ...string) *genesisCluster {
 	t.Helper()
 	f, parties, err := founders.Trial(validators)

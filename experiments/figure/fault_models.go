@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/faultmodel"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -17,11 +18,12 @@ func (b *builder) faultModelNote() string {
 	}
 	names := map[protocols.FaultModel]*orderedSet{}
 	for _, g := range b.groups {
-		if e, _, err := b.data.Catalog.Select(g.Scenario.Selection()); err == nil {
-			if names[e.FaultModel] == nil {
-				names[e.FaultModel] = newOrderedSet()
+		if e, instances, err := b.data.Catalog.Select(g.Scenario.Selection()); err == nil {
+			model := faultmodel.Of(b.data.Catalog.Registry, e, instances)
+			if names[model] == nil {
+				names[model] = newOrderedSet()
 			}
-			names[e.FaultModel].add(b.label(e.Name))
+			names[model].add(b.label(e.Name))
 		}
 	}
 	if len(names) < 2 {

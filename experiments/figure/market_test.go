@@ -104,6 +104,12 @@ func TestMarketplacesAreDrawnWithGoodput(t *testing.T) {
 	}
 }
 
+func TestCaptionNamesCompositionOverCrashProtocol(t *testing.T) {
+	text := strings.Replace(marketSuite("clients: [10, 20]"), "[quorum, backup]", "[quorum, {backup: {over: etcd-raft}}]", 1)
+	r := renderFigure(t, syntheticData(t, text, nil), suite.Figure{Kind: "tput-latency"})
+	require.Regexp(t, `crash faults only for [^;]*etcd-raft`, r.Caption())
+}
+
 func TestCaptionsNameTheSettingAndTheInstances(t *testing.T) {
 	d := syntheticData(t, marketSuite("workload.app: [savs, auctions], clients: [10, 20]"), func(g *stats.Group, r *result.Result) {
 		r.Labels = []string{"other processes used " + formatFloat(float64(r.Clients)) + " % of the machine"}

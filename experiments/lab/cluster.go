@@ -18,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/display"
+	"github.com/edgebft/edgebft/experiments/internal/faultmodel"
 	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
@@ -182,12 +183,15 @@ func ClusterInit(w IO, o ClusterOptions) error {
 }
 
 // warnOfWeakFaultTolerance warns if a new cluster has f = 0, which is easy to miss because too small an n is not an
-// error. It also warns if the cluster version is too old for fast failover.
+// error. It also warns if a Backup tolerates only crashes, or if the cluster version is too old for fast failover.
 func (w IO) warnOfWeakFaultTolerance(s *scenario.Scenario, version int) {
 	const fastFailoverVersion = 5
 	if s.F == 0 {
 		fmt.Fprintf(w.Err, "warning: this cluster tolerates no faults (f = 0); %s needs %d replicas for f = 1\n",
 			s.Protocol, s.Entry().Replicas(1))
+	} else if len(s.Compose) > 0 && faultmodel.Of(w.catalog().Registry, s.Entry(), s.Compose) == protocols.Crash {
+		fmt.Fprintln(w.Err, "warning: this cluster tolerates no Byzantine replica, because its Backup tolerates only "+
+			"crashes; use over: pbft")
 	} else if s.Protocol == "xpaxos" && s.N >= 9 && !s.Edge() && version != 0 && version < fastFailoverVersion {
 		fmt.Fprintf(w.Err, "warning: with %d replicas, XPaxos fails over slowly until you run edgebft cluster upgrade\n", s.N)
 	}

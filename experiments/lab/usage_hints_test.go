@@ -19,6 +19,10 @@ func TestClusterInitWarnsWithoutFaultTolerance(t *testing.T) {
 		"protocol=pbft n=3":     warning + "pbft needs 4 replicas for f = 1\n",
 		"protocol=xpaxos n=3":   "",
 		"protocol=xpaxos n=9":   "warning: with 9 replicas, XPaxos fails over slowly until you run edgebft cluster upgrade\n",
+
+		`compose=[chain,{"backup":{"over":"pbft"}}]`: "",
+		`compose=[chain,{"backup":{"over":"etcd-raft"}}]`: "warning: this cluster tolerates no Byzantine replica, " +
+			"because its Backup tolerates only crashes; use over: pbft\n",
 	} {
 		var stderr strings.Builder
 		w, _ := newCapturingIO()

@@ -7,6 +7,7 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/faultmodel"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -23,11 +24,12 @@ func faultModel(c *scenario.Catalog, g *Group) string {
 	if c == nil {
 		return ""
 	}
-	e, _, err := c.Select(g.Scenario.Selection())
+	e, instances, err := c.Select(g.Scenario.Selection())
 	if err != nil {
 		return ""
 	}
-	return map[protocols.FaultModel]string{protocols.Crash: "CFT", protocols.CrossFault: "XFT", protocols.Byzantine: "BFT"}[e.FaultModel]
+	names := map[protocols.FaultModel]string{protocols.Crash: "CFT", protocols.CrossFault: "XFT", protocols.Byzantine: "BFT"}
+	return names[faultmodel.Of(c.Registry, e, instances)]
 }
 
 // FaultNote lists the faults that the compared protocols tolerate, because a weaker fault model is one reason for being
@@ -36,7 +38,7 @@ func faultModel(c *scenario.Catalog, g *Group) string {
 func FaultNote(c *scenario.Catalog, groups []*Group, rename func(string) string) string {
 	names := map[protocols.FaultModel][]string{}
 	for _, g := range groups {
-		e, _, err := c.Select(g.Scenario.Selection())
+		e, instances, err := c.Select(g.Scenario.Selection())
 		if err != nil {
 			continue
 		}
@@ -44,8 +46,9 @@ func FaultNote(c *scenario.Catalog, groups []*Group, rename func(string) string)
 		if rename != nil {
 			name = rename(name)
 		}
-		if !slices.Contains(names[e.FaultModel], name) {
-			names[e.FaultModel] = append(names[e.FaultModel], name)
+		model := faultmodel.Of(c.Registry, e, instances)
+		if !slices.Contains(names[model], name) {
+			names[model] = append(names[model], name)
 		}
 	}
 	if len(names) < 2 {

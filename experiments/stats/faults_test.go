@@ -32,5 +32,15 @@ func TestFaultNote(t *testing.T) {
 		"Byzantine replicas whatever the network does (PBFT, RBFT).", note("rbft", "xpaxos", "pbft", "etcd-raft", "pbft"))
 	require.Contains(t, note("xpaxos", "[quorum, backup]"), "whatever the network does")
 	require.Empty(t, note("pbft", "rbft", "aliph"))
+	require.Empty(t, note("etcd-raft", "[chain, {backup: {over: etcd-raft}}]"))
 	require.Empty(t, note("etcd-raft", "a protocol of another program"))
+}
+
+func TestCompositionHasTheFaultModelOfItsBackup(t *testing.T) {
+	known := &scenario.Catalog{Registry: catalog.Protocols()}
+	for over, want := range map[string]string{"pbft": "BFT", "etcd-raft": "CFT"} {
+		s, err := scenario.Parse("s.yaml", []byte("compose: [chain, {backup: {over: "+over+"}}]"))
+		require.NoError(t, err)
+		require.Equal(t, want, faultModel(known, &Group{Scenario: s}), over)
+	}
 }
