@@ -60,7 +60,7 @@ func Options() []protocols.Option {
 
 // Compose builds a protocol that cycles through the given kinds of instance. At most one kind may contain another
 // protocol. Compose panics if the kinds are incompatible, which is a programming error; validate user input with Check
-// first.
+// first. The entry always declares the fault model protocols.Byzantine, which holds only if the inner protocol has it.
 func Compose(name, doc, paper string, kinds ...Kind) protocols.Entry {
 	if err := Check(kinds); err != nil {
 		panic("abstract: " + name + ": " + err.Error())

@@ -105,7 +105,8 @@ func TestMarketplacesAreDrawnWithGoodput(t *testing.T) {
 }
 
 func TestCaptionNamesCompositionOverCrashProtocol(t *testing.T) {
-	text := strings.Replace(marketSuite("clients: [10, 20]"), "[quorum, backup]", "[quorum, {backup: {over: etcd-raft}}]", 1)
+	const overRaft = "[quorum, {backup: {over: etcd-raft}}]"
+	text := strings.Replace(marketSuite("clients: [10, 20]"), "[quorum, backup]", overRaft, 1)
 	r := renderFigure(t, syntheticData(t, text, nil), suite.Figure{Kind: "tput-latency"})
 	require.Regexp(t, `crash faults only for [^;]*etcd-raft`, r.Caption())
 }

@@ -28,7 +28,9 @@ func faultModel(c *scenario.Catalog, g *Group) string {
 	if err != nil {
 		return ""
 	}
-	names := map[protocols.FaultModel]string{protocols.Crash: "CFT", protocols.CrossFault: "XFT", protocols.Byzantine: "BFT"}
+	names := map[protocols.FaultModel]string{
+		protocols.Crash: "CFT", protocols.CrossFault: "XFT", protocols.Byzantine: "BFT",
+	}
 	return names[faultmodel.Of(c.Registry, e, instances)]
 }
 
